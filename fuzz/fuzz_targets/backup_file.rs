@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::backup_file`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::backup_file`.
 rnacos_fuzz::target!(backup_file);

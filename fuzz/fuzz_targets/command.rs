@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::command`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::command`.
 rnacos_fuzz::target!(command);

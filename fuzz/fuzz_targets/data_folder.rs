@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::data_folder`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::data_folder`.
 rnacos_fuzz::target!(data_folder);

@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::dns_message`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::dns_message`.
 rnacos_fuzz::target!(dns_message);

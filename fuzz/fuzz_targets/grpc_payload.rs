@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::grpc_payload`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::grpc_payload`.
 rnacos_fuzz::target!(grpc_payload);

@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::mark`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::mark`.
 rnacos_fuzz::target!(mark);

@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::names`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::names`.
 rnacos_fuzz::target!(names);

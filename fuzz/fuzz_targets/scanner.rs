@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::scanner`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::scanner`.
 rnacos_fuzz::target!(scanner);

@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::settings`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::settings`.
 rnacos_fuzz::target!(settings);

@@ -1,3 +1,3 @@
 #![cfg_attr(fuzzing, no_main)]
-//! See `rnacos_fuzz::targets::skill_file`.
+//! libFuzzer entry point for `rnacos_fuzz::targets::skill_file`.
 rnacos_fuzz::target!(skill_file);

@@ -3,7 +3,7 @@
 use std::alloc::{GlobalAlloc, Layout, System};
 use std::cell::Cell;
 
-/// The system allocator with a per-thread counter.
+/// The system allocator with a per-thread counter of allocated bytes.
 #[derive(Debug)]
 pub struct CountingAllocator;
 

@@ -10,12 +10,12 @@ pub const SECTOR_BYTES: usize = 512;
 pub enum Damage {
     /// A bit is flipped.
     Flip {
-        /// Position of the bit.
+        /// Offset of the flipped bit in the file, in bits.
         bit: usize,
     },
     /// A sector reads as zeros.
     Zero {
-        /// Position of the sector.
+        /// Index of the zeroed sector in the file.
         sector: usize,
     },
     /// The file is truncated.

@@ -23,7 +23,7 @@ pub mod targets;
 #[global_allocator]
 static ALLOCATOR: alloc::CountingAllocator = alloc::CountingAllocator;
 
-/// The main program of a target: an entry point for libFuzzer with `--cfg fuzzing`, otherwise a program that runs
+/// Defines the entry point of a fuzz target: for libFuzzer with `--cfg fuzzing`, otherwise a program that runs
 /// files.
 #[macro_export]
 macro_rules! target {

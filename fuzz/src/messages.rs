@@ -1,4 +1,4 @@
-//! Generates raft messages from an input. Most could come from a correct peer, some could not.
+//! Generates Raft messages from fuzz input. Most are messages that a correct peer could send.
 
 use std::collections::BTreeSet;
 
@@ -27,7 +27,7 @@ pub struct ReceiverState {
 }
 
 impl ReceiverState {
-    /// ID of the entry, or of the log base, at an index.
+    /// Returns the ID of the log entry (or compaction point) at this index.
     pub fn log_position_at(&self, index: u64) -> Option<LogBase> {
         let base = self.base.id.index.0;
         if index == base {
@@ -48,12 +48,12 @@ impl ReceiverState {
     }
 }
 
-/// Incarnation of a node in the generated clusters.
+/// Returns the incarnation (the ID of its data directory) of a node in a generated cluster.
 pub fn incarnation(id: u64) -> Incarnation {
     Incarnation(70 + id)
 }
 
-/// A member of the generated clusters.
+/// Builds the membership record of a node in a generated cluster.
 pub fn member(id: u64) -> Member {
     Member {
         id: NodeId(id),
@@ -62,7 +62,7 @@ pub fn member(id: u64) -> Member {
     }
 }
 
-/// A membership with these voters.
+/// Builds a Raft membership with these voters.
 pub fn membership(voters: impl IntoIterator<Item = u64>) -> Configuration {
     let voters: BTreeSet<NodeId> = voters.into_iter().map(NodeId).collect();
     Configuration {
@@ -72,7 +72,7 @@ pub fn membership(voters: impl IntoIterator<Item = u64>) -> Configuration {
     }
 }
 
-/// Generates a message of any kind.
+/// Generates a Raft message of any type.
 pub fn arbitrary_message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
     let term = arbitrary_term(input, near);
     let sender = arbitrary_sender(input);
@@ -174,8 +174,8 @@ fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Bod
     }
 }
 
-/// Generates a heartbeat. The entry that it claims the receiver has is derived from the other fields. Reading it from
-/// the input would change the meaning of stored inputs.
+/// Generates a Raft heartbeat. The receiver's matched entry is derived from the other fields, because
+/// consuming more fuzz input would change the meaning of the existing corpus.
 fn arbitrary_heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
     let commit = Index(arbitrary_index(input, near));
     let round = input.number();
@@ -343,7 +343,7 @@ fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> Snap
         }
         _ => {}
     }
-    // The content depends only on the size, so that chunks from several messages fit together.
+    // The snapshot content depends only on the size, so that chunks from several messages fit together.
     let size = u64::from(input.u8() % 4) * 4;
     let offset = if size == 0 {
         0

@@ -34,7 +34,7 @@ impl SplitMix64 {
     }
 }
 
-/// Applies a few changes to `seed`. Some of them copy parts of `other`.
+/// Applies a few random mutations to the seed input. Some splice in bytes from `other`.
 pub fn mutate(rng: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
     let mut bytes = seed.to_vec();
     for _ in 0..1 + rng.next_below(6) {
@@ -45,7 +45,7 @@ pub fn mutate(rng: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
 }
 
 fn apply_random_mutation(rng: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
-    /// Likely boundary values.
+    /// Byte values that are likely to hit boundary conditions.
     const BOUNDARY_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
     let place = rng.next_below(bytes.len() + 1);
     match rng.next_below(8) {

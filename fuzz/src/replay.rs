@@ -11,12 +11,12 @@ use std::sync::Once;
 use crate::mutate::{SplitMix64, mutate};
 use crate::targets::Target;
 
-/// Directory with the stored inputs of a target.
+/// Directory with the stored inputs of a fuzz target.
 pub fn corpus_directory(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(name)
 }
 
-/// Reads the stored inputs of a target with their names, ordered by name.
+/// Reads the stored inputs of a fuzz target with their names, ordered by name.
 ///
 /// # Errors
 /// The directory or one of its files cannot be read.
@@ -35,7 +35,7 @@ pub fn read_corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(inputs)
 }
 
-/// Runs the corpus of a target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: the target's
+/// Runs the corpus of a fuzz target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: the target's
 /// `rounds`) and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
 ///
 /// # Panics
@@ -57,7 +57,7 @@ pub fn run(target: &Target) {
     }
 }
 
-/// Runs the files given on the command line.
+/// Runs a fuzz target on the input files given on the command line.
 ///
 /// # Errors
 /// A file cannot be read.

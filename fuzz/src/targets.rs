@@ -1,4 +1,4 @@
-//! The fuzz targets. Each module has its guarantees, the check, and seed inputs.
+//! The fuzz targets. Each module documents its invariants, and provides `check` and `seeds` functions.
 
 pub mod ai_registry;
 pub mod backup_file;
@@ -19,7 +19,7 @@ pub mod snapshot_stream;
 pub mod transfer_file;
 pub mod wal_recovery;
 
-/// Uses an in-memory file system if possible, since the tests check the contents and not the disk.
+/// Creates a temporary directory, in memory if possible, since the targets do not test the disk itself.
 fn temp_dir() -> tempfile::TempDir {
     tempfile::tempdir_in("/dev/shm")
         .or_else(|_| tempfile::tempdir())
@@ -31,11 +31,11 @@ fn temp_dir() -> tempfile::TempDir {
 pub struct Target {
     /// Name of the target, its module, its binary and its corpus directory.
     pub name: &'static str,
-    /// Checks the guarantees for any bytes, and panics if one is violated.
+    /// Checks the target's invariants on one input, and panics if one is violated.
     pub check: fn(&[u8]),
     /// Named seed inputs that reach the interesting parts of the code.
     pub seeds: fn() -> Vec<(String, Vec<u8>)>,
-    /// Number of mutations in a replay, chosen so that it takes a second or two in a debug build.
+    /// Number of mutated inputs that `cargo test` runs, chosen so that it takes a second or two in a debug build.
     pub rounds: u64,
 }
 

@@ -362,7 +362,7 @@ mod tests {
     }
 
     #[test]
-    fn only_true_acknowledges_and_only_4xx_and_503_are_definite() {
+    fn write_responses_are_classified_as_success_failure_or_unknown() {
         assert_eq!(classify_write_response(reply(200, "true")), Outcome::Done(()));
         assert!(matches!(
             classify_write_response(reply(200, "<html>")),

@@ -1,5 +1,6 @@
-//! Chaos runs: clients and listeners use registers while a seed decides when servers are killed, paused,
-//! disconnected, or lose power or disk space. A checker then verifies the history.
+//! Chaos runs: clients and listeners use configs as read/write registers while a seeded RNG decides when
+//! servers are killed, paused, disconnected, or lose power or disk space. A checker then verifies the
+//! history.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -39,7 +40,7 @@ pub mod network;
 pub mod partition_proxy;
 pub mod timeline;
 
-/// Number of clients that use the registers.
+/// Number of clients that read and write the test configs (registers).
 const CLIENTS: usize = 12;
 
 /// Number of clients that write unique keys to the ledger (the record of acknowledged writes), and writes per second of
@@ -51,7 +52,7 @@ const LEDGER_WRITERS_AND_RATE: (usize, f64) = (3, 20.0);
 /// It is slightly shorter than the longest client timeout.
 pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
 
-/// Parameters of a run.
+/// Parameters of a chaos run.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Seed of all random choices: faults, times, registers and operations.
@@ -60,9 +61,9 @@ pub struct Plan {
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
-    /// Groups of faults that must happen; `None` for all that are possible on this machine.
+    /// Fault groups to inject; `None` for all that this machine supports.
     pub faults: Option<Vec<FaultGroup>>,
-    /// How partitions are simulated.
+    /// How network partitions are simulated.
     pub network: PartitionMethod,
     /// How long servers retry a write. `None` means the server default for an even seed, and [`LONG_WRITE_TIMEOUT`] for
     /// an odd one.
@@ -167,7 +168,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     match heal_cluster(&mut cluster, plan.limits).await {
         Ok(()) => {
             report.add_measurement(
-                "converged after the last fault within",
+                "time to converge after the last fault",
                 format!("{} ms", healed.elapsed().as_millis()),
             );
             let last = write_final_values(&cluster, &registers, &history, plan.limits, &mut report).await;
@@ -228,7 +229,7 @@ fn create_disks(
     }
     match Disks::mount(specs, directory) {
         Ok(disks) => {
-            report.add_measurement("disks", "an ext4 image per node");
+            report.add_measurement("disks", "one ext4 disk image per node");
             (disks, wanted)
         }
         Err(error) => {
@@ -284,7 +285,7 @@ async fn heal_cluster(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::R
     cluster.wait_until_converged(limits.heal).await
 }
 
-/// Last value of a register. It differs for each register, and is far above all values written during a run.
+/// Returns the value written to a register at the end of the test. It is unique, and far above all earlier values.
 fn last_value(key: u32) -> u32 {
     u32::MAX - 1 - key
 }

@@ -24,8 +24,8 @@ pub struct Cluster {
 }
 
 impl Cluster {
-    /// Creates specs for `count` nodes on loopback, as in the r-nacos announcement: node 1 bootstraps the cluster, and
-    /// the others join it.
+    /// Creates specs for `count` nodes on loopback, as in r-nacos' three-node example: node 1 bootstraps the
+    /// cluster, and the others join it.
     pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<NodeSpec>> {
         let mut specs: Vec<NodeSpec> = Vec::new();
         for (place, port) in ports::free_port_pairs(count)?.into_iter().enumerate() {
@@ -60,7 +60,7 @@ impl Cluster {
         Self::bootstrap(Self::specs(server, count, directory)?).await
     }
 
-    /// HTTP addresses.
+    /// Returns the HTTP addresses of all nodes.
     #[must_use]
     pub fn addresses(&self) -> Vec<SocketAddr> {
         self.nodes.iter().map(|node| node.spec.address()).collect()

@@ -1,7 +1,7 @@
 //! Tests startup with a data directory that is corrupt, or that the server cannot access because of OS errors.
 //!
-//! Real nodes write a [sample]. Each [case] restores the sample, injects one fault, and starts the node ([trial]).
-//! [checker] defines the permitted behaviour of the node.
+//! Real nodes write a [sample] data directory. Each [case] restores the sample, injects one fault, and starts
+//! the node ([runner]). [checker] defines the permitted behaviour of the node.
 
 pub mod case;
 pub mod checker;
@@ -30,7 +30,7 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of failed cases whose directories and logs are kept.
 const KEPT_FAILURES_MAX: usize = 10;
 
-/// Parameters of the scenario.
+/// Parameters of the data directory fault scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     /// Seed for the order of the cases, and for the offsets at which files are truncated and bits are flipped.
@@ -61,7 +61,7 @@ pub struct Plan {
     pub patience: u32,
 }
 
-/// Writes the samples and runs the cases of the plan.
+/// Creates the sample data directories, and runs the selected fault cases on them.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("folder");
     report.add_measurement("seed", plan.seed);
@@ -71,7 +71,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     cases.truncate(plan.cases.unwrap_or(known));
     if plan.list {
         cases.iter().for_each(log_progress);
-        report.mark_inconclusive("the cases were listed, not run");
+        report.mark_inconclusive("--list only lists the test cases; none was run");
         return Ok(report);
     }
     let started = Instant::now();
@@ -128,7 +128,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     Ok(report)
 }
 
-/// Writes the samples concurrently, because each has to wait for an idle log.
+/// Creates the sample data directories concurrently, because each waits for its Raft log to go idle.
 async fn write_samples(
     server: &Path,
     scratch: &ScratchDir,
@@ -140,7 +140,7 @@ async fn write_samples(
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
         let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
-        // Reserve these ports, so that the next sample gets different ones.
+        // Reserve these ports, so that the nodes of the next sample directory get different ones.
         for spec in &specs {
             taken.push(TcpListener::bind(spec.address())?);
         }
@@ -156,7 +156,7 @@ async fn write_samples(
     for (shape, task) in tasks {
         let bench = task
             .await?
-            .with_context(|| format!("failed to create sample {shape}"))?;
+            .with_context(|| format!("failed to create the sample data directory {shape}"))?;
         report.add_measurement(&format!("data directory {shape}"), bench.sample());
         benches.insert(shape, bench);
     }
@@ -173,14 +173,14 @@ async fn select_cases(
     if !can_trace {
         report.add_measurement(
             "SKIPPED",
-            "system call failures, because strace is missing or not permitted to trace",
+            "system call fault injection needs strace and permission to trace",
         );
     }
     let can_forbid = runner::unprivileged_wrapper().is_some();
     if !can_forbid {
         report.add_measurement(
             "SKIPPED",
-            "unreadable files, because setpriv cannot drop root privileges",
+            "file permission tests need setpriv to drop root privileges",
         );
     }
     let mut cases = Vec::new();

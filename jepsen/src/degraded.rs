@@ -33,13 +33,13 @@ use crate::chaos::network::PartitionMethod;
 use crate::sdk::SDKS;
 use crate::verdict::{Report, log_progress};
 
-/// Parameters of the scenario.
+/// Parameters of the degraded cluster scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     /// Seed for the node roles, the revocation type and the order of the conditions [default: random].
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Run only these conditions.
+    /// Test only these degraded conditions.
     #[arg(long, value_enum, value_delimiter = ',')]
     pub only: Vec<Condition>,
     /// Run only this many conditions, chosen by the seed.
@@ -54,7 +54,7 @@ pub struct Plan {
     /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// Enable this seeded bug in a server built with the `seeded-bugs` feature. The run must then fail.
+    /// Enable this injected bug in a server built with the `seeded-bugs` feature. The run must then fail.
     #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
     pub bug: Option<String>,
     /// How to simulate network partitions.
@@ -62,7 +62,7 @@ pub struct Plan {
     pub network: PartitionMethod,
 }
 
-/// Runs one trial for each condition, each on a new cluster.
+/// Tests each degraded condition on a new cluster.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("degraded");
     let seed = plan.seed.unwrap_or_else(fresh_seed);

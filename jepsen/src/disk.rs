@@ -17,7 +17,7 @@ use anyhow::Context as _;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::ioctl::{Setter, ioctl, opcode};
 
-/// Size of an image. The file is sparse, so it takes only the space that is written.
+/// Size of a disk image. The file is sparse, so it takes only the space that is written.
 const IMAGE_BYTES: u64 = 2 << 30;
 
 /// File that fills the disk.
@@ -29,7 +29,7 @@ const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
 const NO_LOG_FLUSH: u32 = 2;
 
-/// A mounted image. It is unmounted and deleted when this is dropped.
+/// A mounted disk image. It is unmounted and deleted when this is dropped.
 #[derive(Debug)]
 pub struct Disk {
     image: PathBuf,

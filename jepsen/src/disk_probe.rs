@@ -13,13 +13,13 @@ use std::time::{Duration, Instant};
 
 use crate::verdict::Durations;
 
-/// The block that is written before each sync.
+/// The block that is written before each fsync.
 const BLOCK: [u8; 4096] = [7; 4096];
 
-/// Pause between two syncs.
+/// Pause between two fsyncs.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 
-/// Writes and syncs a small file repeatedly, until this is dropped.
+/// Writes and fsyncs a small file repeatedly, until this is dropped.
 #[derive(Debug)]
 pub struct DiskProbe {
     shared: Arc<ProbeState>,
@@ -35,7 +35,7 @@ struct ProbeState {
 #[derive(Debug, Default)]
 struct Samples {
     finished: Vec<(Instant, Duration)>,
-    /// When the sync in progress began.
+    /// When the fsync in progress began.
     in_flight_since: Option<Instant>,
 }
 
@@ -60,7 +60,7 @@ impl DiskProbe {
         })
     }
 
-    /// Duration of the longest sync that overlapped this period, including one in progress; zero if there was none.
+    /// Duration of the longest fsync that overlapped this period, including one in progress; zero if there was none.
     #[must_use]
     pub fn slowest_sync(&self, from: Instant, to: Instant) -> Duration {
         let samples = self.shared.samples();
@@ -76,7 +76,7 @@ impl DiskProbe {
             .unwrap_or_default()
     }
 
-    /// Returns the durations of all completed syncs.
+    /// Returns the durations of all completed fsyncs.
     #[must_use]
     pub fn durations(&self) -> Durations {
         let mut durations = Durations::default();

@@ -25,7 +25,7 @@ mod disk_full;
 /// Maximum time until a misconfigured server reports the error. It either exits, or logs what it is waiting for.
 const ERROR_REPORT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// The cases in order, with their names for `--only`.
+/// Names of the misconfiguration test cases, in run order, as accepted by `--only`.
 pub const CASES: [&str; 11] = [
     "http-port-taken",
     "grpc-port-taken",
@@ -82,7 +82,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, only: &[String]) -> anyhow
     Ok(report)
 }
 
-/// Result of a case.
+/// Result of one misconfiguration test case.
 enum CaseOutcome {
     /// The output of the server.
     Output(String),

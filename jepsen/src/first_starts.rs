@@ -17,7 +17,7 @@ use crate::load::BackgroundLoad;
 use crate::node::{Node, NodeSpec};
 use crate::verdict::{Durations, Report, log_progress};
 
-/// Number of writes per start.
+/// Number of configs published after each server start.
 const WRITES: usize = 20;
 
 /// Timeout of a request on a busy machine.
@@ -66,12 +66,12 @@ pub async fn run(
         std::fs::remove_dir_all(&node.spec.directory)?;
     }
     report.add_measurement(
-        "starts that served all acknowledged writes",
+        "server starts that served all acknowledged writes",
         format!("{right} of {count}"),
     );
-    report.add_measurement("from start to first acknowledged write", &first_writes);
-    report.add_measurement("from SIGTERM to exit", &ends);
-    report.add_measurement("lowest load average at a start", format!("{lowest_load:.1}"));
+    report.add_measurement("time from startup to the first acknowledged write", &first_writes);
+    report.add_measurement("time from SIGTERM to exit", &ends);
+    report.add_measurement("lowest load average at server startup", format!("{lowest_load:.1}"));
     report.require(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }
@@ -101,7 +101,7 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
 }
 
 fn content(number: usize) -> String {
-    format!("content {number} of a first start")
+    format!("test config content {number}")
 }
 
 async fn read_back(client: &mut Client, when: &str) -> anyhow::Result<()> {

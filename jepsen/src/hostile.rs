@@ -36,7 +36,7 @@ mod wire;
 pub struct Plan {
     /// Seed of all random choices.
     pub seed: u64,
-    /// Duration of each of the two rounds.
+    /// Duration of each of the two attack rounds.
     pub round_duration: Duration,
     /// Attacks to be run; all if empty.
     pub only: Vec<String>,
@@ -131,7 +131,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         memory.watch(&node, Instant::now() + COOL_DOWN_PERIOD).await?;
         left.push(memory.current_mib);
         log_progress(format!(
-            "round {round}: {} MiB now, {} MiB peak",
+            "server RSS after round {round}: {} MiB, peak {} MiB",
             memory.current_mib, memory.peak_mib
         ));
     }
@@ -141,7 +141,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     while clients.join_next().await.is_some() {}
 
     report.add_measurement("peak RSS", format!("{} MiB", memory.peak_mib));
-    report.add_measurement("RSS after each round", format!("{left:?} MiB"));
+    report.add_measurement("server RSS after each attack round", format!("{left:?} MiB"));
     check_memory(&mut report, &left, memory.peak_mib);
     for (name, diary) in &diaries {
         check_clients(&mut report, name, diary, plan.p99_max);
@@ -166,7 +166,7 @@ fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
     chosen.map(|attack| (attack, Arc::default())).collect()
 }
 
-/// Loopback address of an attack.
+/// Returns the loopback source address from which an attack connects.
 fn attack_source_address(attack: &str) -> Ipv4Addr {
     let place = ATTACKS.iter().position(|known| known.name == attack);
     Ipv4Addr::new(
@@ -257,7 +257,7 @@ fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_ma
     }
     report.require(found.under_attack.count() >= 100, || {
         format!(
-            "{name}: only {} requests under attack",
+            "{name}: only {} requests completed during the attacks",
             found.under_attack.count()
         )
     });
@@ -273,7 +273,7 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         // Include the trailing colon, so that an address ending in `.1` does not match one ending in `.10`.
         let who = format!("{}:", attack_source_address(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
-        let first = lines.first().copied().unwrap_or("not mentioned in the log");
+        let first = lines.first().copied().unwrap_or("the server log does not mention this attacker");
         report.add_measurement(
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),

@@ -18,7 +18,7 @@ pub struct DataDirImage {
     pub files: BTreeMap<PathBuf, FileContent>,
 }
 
-/// The bytes of a file. Journals are preallocated with 64 MiB of zeros, so trailing zeros are counted but not stored.
+/// The bytes of a file. WAL files are preallocated with 64 MiB of zeros, so trailing zeros are counted but not stored.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct FileContent {
     /// The bytes up to the last non-zero byte.
@@ -73,7 +73,7 @@ impl DataDirImage {
         Ok(())
     }
 
-    /// Returns the tables and journals of this image whose bytes are neither at the same path in `later`, nor in its
+    /// Returns the SST and WAL files of this image whose bytes are neither at the same path in `later`, nor in its
     /// quarantine directory.
     #[must_use]
     pub fn lost_files(&self, later: &DataDirImage) -> Vec<PathBuf> {
@@ -86,7 +86,7 @@ impl DataDirImage {
         let is_aside = |bytes: &[u8]| aside().any(|(_, copy)| copy.used.starts_with(bytes));
         let is_kept = |path: &Path, used: &[u8]| {
             let in_place = later.files.get(path).map_or(&[][..], |content| &content.used);
-            // The tail of a journal may have been truncated and copied to quarantine. There can be zeros on both sides
+            // The tail of a WAL file may have been truncated and copied to quarantine. There can be zeros on both sides
             // of the truncation point.
             let is_end_aside = |end: &[u8]| {
                 aside().any(|(_, copy)| trim_leading_zeros(&copy.used).starts_with(trim_leading_zeros(end)))
@@ -113,13 +113,13 @@ pub fn is_table(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
 }
 
-/// True for a journal of the log or state database.
+/// True for a WAL file of the log or state database.
 #[must_use]
 pub fn is_journal(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
-/// Returns true if `name` is the quarantine name of a journal tail left by an interrupted write.
+/// Returns true if `name` is the quarantine name of a WAL file tail left by an interrupted write.
 #[must_use]
 pub fn is_journal_tail(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
@@ -215,7 +215,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn table_is_lost_unless_in_place_or_quarantined() {
+    fn sst_file_is_lost_unless_in_place_or_quarantined() {
         let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
         assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
@@ -226,7 +226,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn journal_may_grow_but_truncation_requires_copy() {
+    fn truncated_wal_file_is_lost_unless_tail_is_quarantined() {
         let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);

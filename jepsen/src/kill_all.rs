@@ -15,7 +15,7 @@ use crate::verdict::{Durations, Report, log_progress};
 /// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
 const WRITERS: usize = 16;
 
-/// Maximum number of writes per second and writer.
+/// Maximum number of writes per second per writer.
 const RATE: f64 = 50.0;
 
 /// Kills all `nodes` nodes `rounds` times under load. After each restart every node must have all acknowledged
@@ -62,10 +62,10 @@ pub async fn run(
         report.add_violation(format!("after the last round: {error:#}"));
     }
     report.add_measurement("rounds", recoveries.count());
-    report.add_measurement("from kill to writes on all nodes", &recoveries);
+    report.add_measurement("time from the kill until all nodes accept writes", &recoveries);
     ledger.check(&cluster.addresses(), &mut report).await;
     report.require(recoveries.count() == rounds, || {
-        "not all rounds were completed".to_owned()
+        "not all kill-and-restart rounds were completed".to_owned()
     });
     Ok(report)
 }

@@ -24,16 +24,16 @@ const DISK_STALL_THRESHOLD: Duration = Duration::from_millis(250);
 /// Maximum duration of any failover.
 const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Parameters of the scenario.
+/// Parameters of the leader failover scenario.
 #[derive(Debug, Clone, Copy)]
 pub struct Plan {
     /// Number of nodes.
     pub nodes: usize,
-    /// Number of kills.
+    /// Number of times to kill the leader.
     pub count: usize,
     /// Number of writers.
     pub writers: usize,
-    /// Writes per second and writer.
+    /// Writes per second per writer.
     pub rate: f64,
     /// Seed of the pauses between the kills.
     pub seed: u64,
@@ -102,8 +102,8 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
         report.add_violation(format!("after the last kill: {error:#}"));
     }
     report.add_measurement("leaders killed", failovers.count());
-    report.add_measurement("first acknowledged write after a kill", &failovers);
-    report.add_measurement("of these, without a disk stall", &on_a_sound_disk);
+    report.add_measurement("time from a leader kill to the first acknowledged write", &failovers);
+    report.add_measurement("failover time, excluding failovers with a disk stall", &on_a_sound_disk);
     report.add_measurement(
         "disk sync latency, measured alongside the servers",
         probe.durations(),

@@ -21,13 +21,13 @@ const WRITER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a write that measures a failover.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Timeout of a read during the check.
+/// Timeout of a read that verifies a recorded write.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum follower lag when the check begins.
+/// Maximum time for a follower to catch up before its data is verified.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Number of concurrent reads per node during the check.
+/// Number of concurrent reads per node when the recorded writes are verified.
 const CHECK_CONCURRENCY: usize = 16;
 
 /// Outcome of a write.
@@ -63,7 +63,7 @@ fn key(number: u64) -> String {
 }
 
 fn value(number: u64) -> String {
-    format!("value of write {number}, which no other write has")
+    format!("unique value of write {number}")
 }
 
 impl Ledger {
@@ -204,7 +204,7 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
 
 struct Discrepancy {
     description: String,
-    /// True if the write may still arrive.
+    /// Whether the missing write may still be replicated to this node.
     is_pending: bool,
 }
 
@@ -237,7 +237,7 @@ async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepa
     }
 }
 
-/// Clients that write to the ledger until they are stopped.
+/// Clients that publish unique configs and record the outcomes until they are stopped.
 #[derive(Debug)]
 pub struct Writers {
     stop: Arc<AtomicBool>,

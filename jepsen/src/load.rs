@@ -20,7 +20,7 @@ const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 pub struct BackgroundLoad {
     spinners: Vec<JoinHandle<()>>,
     stop: Arc<AtomicBool>,
-    /// A command that is repeated. It is killed with its process group.
+    /// The shell command that generates load in a loop. It is killed with its process group.
     _command: Option<Child>,
 }
 

@@ -31,10 +31,10 @@ const LISTING_TIMEOUT: Duration = Duration::from_secs(5);
 /// Time for which the applications run after each step.
 const OBSERVATION_PERIOD: Duration = Duration::from_secs(5);
 
-/// Parameters of the scenario.
+/// Parameters of the authentication rollout scenario.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Binary of the older version.
+    /// Path to the server binary of the older version.
     pub from: PathBuf,
     /// Multiplier for request timeouts on slow machines.
     pub timeout_multiplier: u32,

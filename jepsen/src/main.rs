@@ -40,25 +40,25 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Scenario {
-    /// Run the three-node config example of the r-nacos announcement: publish and read on each node.
+    /// Run r-nacos' documented three-node config example: publish and read on each node.
     Announcement {
-        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
+        /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// Run the three-node naming example of the r-nacos announcement: register and list on each node.
+    /// Run r-nacos' documented three-node naming example: register and list on each node.
     NamingAnnouncement {
-        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
+        /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// Inject seeded faults while instances register, move and deregister; check that exactly the live ones are listed.
+    /// Inject random faults while instances register, move and deregister; check that exactly the live ones are listed.
     Naming(NamingArguments),
     /// Test a degraded cluster: full or stalled disks, broken links, clock skew, corrupt members (requires root).
     Degraded(degraded::Plan),
     /// Start servers with empty data directories on a busy machine; check that each serves its acknowledged writes.
     FirstStarts {
-        /// Number of starts.
+        /// Number of server starts to test.
         #[arg(long, default_value_t = 30)]
         count: usize,
         /// Background load: `spin:N`, `none`, or a shell command to run repeatedly.
@@ -72,7 +72,7 @@ enum Scenario {
     LeaderKill(LeaderKillArguments),
     /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
     GivenTime {
-        /// Number of kills.
+        /// Number of times to kill the leader.
         #[arg(long, default_value_t = 100)]
         count: usize,
         /// Maximum clock skew between the nodes, in seconds. Requires libfaketime.
@@ -100,7 +100,7 @@ enum Scenario {
     },
     /// Pause a leader with queued requests; check that the writes it acknowledges after resuming are durable.
     PauseLeader {
-        /// Number of pauses.
+        /// Number of times to pause the leader.
         #[arg(long, default_value_t = 5)]
         rounds: usize,
         /// Duration of each pause, in seconds.
@@ -120,15 +120,14 @@ enum Scenario {
     Upgrade(UpgradeArguments),
     /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
     Logins {
-        /// Binary of the older version.
+        /// Path to the server binary of the older version.
         #[arg(long, value_name = "OLD_BINARY")]
         from: PathBuf,
         /// Multiplier for request timeouts. Increase it on slow machines.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
         patience: u32,
     },
-    /// Start old members after a recovery, an outdated copy of a data directory, and a duplicate node; check that the
-    /// others keep serving.
+    /// Start nodes with stale or duplicated data directories; check that the rest of the cluster keeps serving.
     OldFolders,
     /// Restore an outdated copy of a node's data directory; check that no data is lost, or that the cluster reports the
     /// loss.
@@ -143,15 +142,15 @@ enum Scenario {
     QuietYear(quiet_year::Plan),
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
-    /// Inject seeded faults while clients read, write and compare-and-set registers; check linearizability.
+    /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
     Chaos(ChaosArguments),
-    /// Check that chaos or naming detects each bug of a server built with `--features seeded-bugs`.
+    /// Check that the chaos and naming scenarios detect each injected bug (needs `--features seeded-bugs`).
     Seeded(SeededArguments),
     /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
     Hostile(HostileArguments),
     /// Check that misconfigured servers report clear, actionable errors.
     Errors {
-        /// Run only these cases.
+        /// Run only these misconfiguration test cases.
         #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(errors::CASES))]
         only: Vec<String>,
     },
@@ -159,7 +158,7 @@ enum Scenario {
 
 #[derive(Debug, Args)]
 struct LeaderKillArguments {
-    /// Number of kills.
+    /// Number of times to kill the leader.
     #[arg(long, default_value_t = 50)]
     count: usize,
     /// Number of nodes.
@@ -178,7 +177,7 @@ struct LeaderKillArguments {
 
 #[derive(Debug, Args)]
 struct UpgradeArguments {
-    /// Binary of the older version.
+    /// Path to the server binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     from: PathBuf,
     /// Number of clients that write continuously.
@@ -280,7 +279,7 @@ struct HostileArguments {
     /// Seed for all random choices.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Duration of each of the two rounds, or of a flood, in seconds.
+    /// Duration of each of the two attack rounds, or of a request flood, in seconds.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
     /// Run only these attacks.
@@ -292,7 +291,7 @@ struct HostileArguments {
     /// Maximum p99 latency of well-behaved clients, in milliseconds [default: 1000; 50 with --case].
     #[arg(long)]
     p99: Option<u64>,
-    /// Run this overload case on three nodes instead of the attacks, with released SDKs as probes.
+    /// Instead of sending malicious traffic, run this overload test on three nodes, measured with real SDKs.
     #[arg(long, value_parser = hostile::overload::CASES, conflicts_with = "only")]
     case: Option<String>,
     /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
@@ -305,7 +304,7 @@ struct HostileArguments {
 
 #[derive(Debug, Args)]
 struct SeededArguments {
-    /// Test only these bugs.
+    /// Test only these injected bugs.
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded_bugs::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
     /// First seed [default: random].
@@ -327,7 +326,7 @@ struct SeededArguments {
 
 #[derive(Debug, Args)]
 struct RoundsArguments {
-    /// Number of rounds.
+    /// Number of times to crash and restart all nodes.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
     /// Number of nodes.

@@ -40,7 +40,7 @@ pub mod three_node_example;
 /// Number of clients, each with one instance.
 pub const CLIENTS: usize = 30;
 
-/// Time after healing within which all nodes must return the same lists.
+/// Time after healing within which all nodes must return the same instance lists.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time within which all clients bring their instance into its final state. It allows for a broken connection and
@@ -55,7 +55,7 @@ const OPERATIONS_PER_SECOND_MIN: usize = 5;
 /// inconclusive.
 const ISOLATED_REQUESTS_MIN: usize = 5;
 
-/// Parameters of a run.
+/// Parameters of a service registry fault test.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Seed for the faults, their timing and the clients' choices.
@@ -64,21 +64,22 @@ pub struct Plan {
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
-    /// Groups of faults that must happen.
+    /// Fault groups that must be injected.
     pub faults: Vec<FaultGroup>,
-    /// How partitions are simulated.
+    /// How network partitions are simulated.
     pub network: PartitionMethod,
     /// Timeouts, including the maximum time until a started server responds.
     pub limits: ChaosTimeouts,
-    /// Multiplier for the time within which nodes must return the same lists.
+    /// Multiplier for the time within which nodes must return the same instance lists.
     pub timeout_multiplier: u32,
-    /// Time for which the lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough for every late effect.
+    /// Time for which the instance lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough
+    /// for every late effect.
     pub stability_period: Duration,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
 }
 
-/// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
+/// Time after which nodes have dropped the instances owned by failed nodes, so that none may reappear.
 pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
@@ -104,10 +105,10 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     });
     let mut readers = node_clients(&world);
     report.add_measurement(
-        "a new cluster serves instance lists after",
+        "time until a new cluster serves instance lists",
         format_millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
     );
-    // Responses before this point are not part of the run.
+    // Discard the requests sent while the cluster was starting.
     world.log.clear_requests();
     let reported = SubscriberLists::default();
     let observers = AbortOnDrop(observers::start(&world, &reported));
@@ -171,7 +172,7 @@ async fn check_convergence(
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = node_clients(world);
     match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
-        Ok(taken) => report.add_measurement("healed, all nodes respond after", format_millis(taken)),
+        Ok(taken) => report.add_measurement("time from healing until all nodes respond", format_millis(taken)),
         Err(error) => {
             report.add_violation(format!("after healing: {error:#}"));
             return;
@@ -179,7 +180,7 @@ async fn check_convergence(
     }
     let timeout = CONVERGENCE_TIMEOUT * plan.timeout_multiplier;
     match wait_for_equal_lists(world, &mut readers, timeout).await {
-        Ok(taken) => report.add_measurement("all nodes converged after", format_millis(taken)),
+        Ok(taken) => report.add_measurement("time until all nodes list the same instances", format_millis(taken)),
         Err(differ) => report.add_violation(format!(
             "nodes have not converged {} s after healing: {differ}",
             timeout.as_secs()
@@ -191,7 +192,7 @@ async fn check_convergence(
     }
     let settled = world.settled.load(Ordering::Relaxed);
     report.require(settled == CLIENTS, || {
-        format!("{} clients did not reach their desired state", CLIENTS - settled)
+        format!("{} clients did not complete their final registration or deregistration", CLIENTS - settled)
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
@@ -205,18 +206,18 @@ async fn check_convergence(
     match wrong {
         None => {
             report.add_measurement(
-                "lists and subscribers match the model after",
+                "time until all nodes and subscribers have the expected instances",
                 format_millis(started.elapsed()),
             );
             sleep(plan.stability_period).await;
             if let Some(wrong) = first_mismatch(world, reported, &mut readers).await {
-                report.add_violation(format!("in the final check: {wrong}"));
+                report.add_violation(format!("final instance list check failed: {wrong}"));
             }
         }
         Some(wrong) => report.add_violation(format!("at the end: {wrong}")),
     }
     report.add_measurement(
-        "instances alive at the end",
+        "instances registered at the end of the run",
         expected_instances(world).values().map(Vec::len).sum::<usize>(),
     );
     check_final_stamps(world, report);
@@ -231,7 +232,7 @@ fn node_clients(world: &SharedState) -> Vec<Client> {
         .collect()
 }
 
-/// Waits until every node returns lists. A started node returns 503 until it has loaded the registry.
+/// Waits until every node returns instance lists. A started node returns 503 until it has loaded the registry.
 async fn wait_until_all_respond(
     world: &SharedState,
     readers: &mut [Client],
@@ -362,7 +363,7 @@ async fn first_mismatch(
     None
 }
 
-/// Checks the version stamps of the final lists: a client that saw different content earlier, on any node, must not
+/// Checks the timestamps of the final lists: a client that saw different content earlier, on any node, must not
 /// mistake the final list for an older one.
 fn check_final_stamps(world: &SharedState, report: &mut Report) {
     let wrong = world.log.read(|record| {
@@ -378,9 +379,9 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
                 .find(|seen| seen.service == service && seen.stamp >= stamp && seen.hosts != hosts);
             if let Some(newer) = newer {
                 wrong.push(format!(
-                    "stamp: at the end, node {} returns service {service} with stamp {stamp}, but node {} earlier \
-                     returned different content with stamp {}: an SDK that reconnects from that node would discard \
-                     the list",
+                    "bad timestamp: at the end, node {} returns service {service} with timestamp {stamp}, but node \
+                     {} earlier returned different content with timestamp {}: an SDK that reconnects from that node \
+                     would discard the list",
                     node + 1,
                     newer.node + 1,
                     newer.stamp
@@ -419,7 +420,7 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.add_measurement(
         "registrations",
         format!(
-            "{registered}; {} deregistered, {} died, {} moved, {} broke, {} forgotten",
+            "{registered}; ended by deregistration {}, client crash {}, node switch {}, disconnect {}, error 20404 {}",
             ended(EndReason::Deregistered),
             ended(EndReason::Died),
             ended(EndReason::Moved),
@@ -436,7 +437,7 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.add_measurement("lists seen", record.seen.len() - pushes);
     report.add_measurement("pushes seen", pushes);
     report.add_measurement(
-        "lists checked for lost instances, for ghost instances",
+        "instance lists checked (for missing instances, for stale instances)",
         format!("{presence_checks}, {absence_checks}"),
     );
     report.add_measurement(
@@ -450,7 +451,7 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
         RequestKind::List,
     ] {
         report.add_measurement(
-            &format!("{what:?}, served by running nodes"),
+            &format!("latency of {what:?} requests to running nodes"),
             latencies(record, what),
         );
     }
@@ -459,7 +460,7 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
         format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
     report.require(presence_checks > 0 && absence_checks > 0, || {
-        "too few lists were checked for lost and ghost instances".to_owned()
+        "too few instance lists were checked for missing and stale instances".to_owned()
     });
     let answered_alone: usize = isolated_requests.values().sum();
     let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;

@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, RaftStatus};
 
-/// Time limit for a paused process to finish its syncs.
+/// Time limit for a paused process to finish its fsyncs.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polling interval when waiting for a condition.
@@ -73,7 +73,7 @@ impl NodeSpec {
         SocketAddr::new(self.host, self.http)
     }
 
-    /// Returns the environment variables, as in the r-nacos announcement.
+    /// Returns the environment variables that configure this node.
     #[must_use]
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut environment: Vec<(String, String)> = [
@@ -168,7 +168,7 @@ impl Node {
         self.child.as_ref().map(Child::pid)
     }
 
-    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending sync, but
+    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending fsync, but
     /// none of its threads runs any more.
     pub fn kill_now(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child {

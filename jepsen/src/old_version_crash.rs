@@ -32,13 +32,13 @@ const CONTENT_BYTES: usize = 200_000;
 /// Number of history entries that the server keeps per config.
 const HISTORY_MAX: u32 = 100;
 
-/// Maximum time for the sorted runs to accumulate.
+/// Maximum time to write until enough uncompacted SST files have accumulated.
 const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
 
-/// Parameters of the scenario.
+/// Parameters of the crash-then-upgrade scenario.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
-    /// Binary of the older version.
+    /// Path to the server binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     pub from: PathBuf,
     /// Kill the node when its state has this many table files. Each sorted run has one, of about 8 MiB.
@@ -90,13 +90,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     small.stop().await;
     let written = large.join_all().await.concat();
     let tables = image::count_files(&dir, "state", is_table)?;
-    report.add_measurement("state tables at the time of the kill", tables);
+    report.add_measurement("state SST files when the node was killed", tables);
     report.add_measurement(
         "large writes",
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
     report.require(tables >= plan.tables, || {
-        format!("only {tables} of {} tables were created", plan.tables)
+        format!("only {tables} of the required {} SST files were created", plan.tables)
     });
     report.require(ledger.count(WriteOutcome::Done) > 0, || {
         "no small write was acknowledged".to_owned()
@@ -129,11 +129,11 @@ async fn start_and_verify_twice(
             let key = key(written.config);
             let found = (client.get(&key, false).await, client.write_count(&key).await);
             if let Err(wrong) = check_config(written, contents, found) {
-                report.add_violation(format!("after the {start} start, {key} {wrong}"));
+                report.add_violation(format!("after the {start} start, {key}: {wrong}"));
             }
         }
         report.add_measurement(
-            &format!("tables after the {start} start"),
+            &format!("SST files after the {start} start"),
             image::count_files(&dir, "state", is_table)?,
         );
         node.kill()?;
@@ -195,13 +195,13 @@ fn check_config(
     let Some(version) = written.times.clone().find(is_version) else {
         let text = text.unwrap_or_default();
         return Err(format!(
-            "was written {:?} times, but its content is \"{text:.30}\"",
+            "the config was written {:?} times, but its content is \"{text:.30}\"",
             written.times
         ));
     };
     if history != u64::from(version.min(HISTORY_MAX)) {
         return Err(format!(
-            "has version {version}, but {history} changes in its history"
+            "the config has version {version}, but {history} history entries"
         ));
     }
     Ok(())

@@ -25,7 +25,7 @@ const WRITERS: usize = 16;
 /// Number of linearizable reads queued on the paused leader.
 const QUEUED_READS: usize = 8;
 
-/// Key of the register that the queued reads request.
+/// Data ID of the config that is read from the paused leader.
 const REGISTER: &str = "pause.register";
 
 /// Timeout of a queued request: longer than the longest pause.
@@ -68,20 +68,20 @@ pub async fn run(
     ledger.wait_for_pending_writes().await;
     check_before_and_after_restart(&mut cluster, &ledger, &mut report).await?;
     report.add_measurement(
-        "new leader while the old one was paused",
+        "rounds in which a new leader replaced the paused one",
         format!("{} of {rounds}", tally.new_leaders),
     );
     report.add_measurement(
-        "queued writes acknowledged after resuming",
+        "queued writes acknowledged after the leader resumed",
         tally.acknowledged_late,
     );
-    report.add_measurement("queued writes not acknowledged", tally.refused_late);
-    report.add_measurement("queued linearizable reads served", tally.fresh_reads);
+    report.add_measurement("writes to the paused leader that were not acknowledged", tally.refused_late);
+    report.add_measurement("linearizable reads served after the leader resumed", tally.fresh_reads);
     report.require(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.require(answered > 0, || "no queued write received a response".to_owned());
+    report.require(answered > 0, || "no write sent to the paused leader received a response".to_owned());
     Ok(report)
 }
 

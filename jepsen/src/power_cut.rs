@@ -16,7 +16,7 @@ use crate::verdict::{Report, log_progress};
 /// Number of writers.
 const WRITERS: usize = 16;
 
-/// Writes per second and writer.
+/// Writes per second per writer.
 const RATE: f64 = 50.0;
 
 /// Cuts the power of all `nodes` nodes `rounds` times under load.

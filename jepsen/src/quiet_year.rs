@@ -43,7 +43,7 @@ const MAINTENANCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 const DAY_SECONDS: u64 = 86_400;
 
-/// Parameters of the scenario.
+/// Parameters of the simulation of a year with few writes.
 #[derive(Debug, Clone, clap::Args)]
 pub struct Plan {
     /// Number of days to simulate. A shorter run still has all steps; with 42 days or more, their history expires.
@@ -52,12 +52,12 @@ pub struct Plan {
     /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// Multiplier for the minute that the server may take for its daily maintenance. Increase it on slow machines.
+    /// Multiplier for the 60 s timeout of the server's daily maintenance. Increase it on slow machines.
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
     pub patience: u32,
 }
 
-/// The three kinds of configs.
+/// The kinds of config that the simulated year writes.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum ConfigKind {
     Daily,
@@ -65,7 +65,7 @@ enum ConfigKind {
     Large,
 }
 
-/// A config: its kind and its number.
+/// Identifies a simulated config by kind and index.
 type ConfigId = (ConfigKind, u32);
 
 /// The node, and the data written to it.
@@ -105,7 +105,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     }
     report.add_measurement("days", year.day);
     for (name, gauge) in [("data directory", &year.disk), ("startup memory", &year.memory)] {
-        report.add_measurement(&format!("{name}, closest to its limit"), gauge.describe_worst());
+        report.add_measurement(&format!("{name}, peak relative to its limit"), gauge.describe_worst());
         for excess in gauge.violations() {
             report.add_violation(format!("the {name} is too large {excess}"));
         }

@@ -26,7 +26,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(20);
 /// How long the two nodes without the latest writes run before the node that has them is started.
 const STALE_MAJORITY_PERIOD: Duration = Duration::from_secs(3);
 
-/// Restores an older copy, and waits until all acknowledged writes exist or a loss is reported.
+/// Restores an older copy of a data directory, and waits until all acknowledged writes exist or a loss is reported.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("put-back");
     let mut cluster = Cluster::start_on_loopback(server, 3, scratch.path()).await?;
@@ -42,7 +42,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     for number in 0..WRITES_AFTER_COPY {
         written += usize::from(client.publish(&key(number), "kept").await.is_done());
     }
-    report.add_measurement("acknowledged after the copy", written);
+    report.add_measurement("writes acknowledged after the data directory was copied", written);
     report.require(written == WRITES_AFTER_COPY, || {
         format!("only {written} of {WRITES_AFTER_COPY} writes were acknowledged")
     });
@@ -62,7 +62,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         let missing = count_missing_writes(&cluster).await;
         if missing == Some(0) && cluster.wait_until_converged(POLL_INTERVAL).await.is_ok() {
             report.add_measurement(
-                "all acknowledged writes are on every node after",
+                "time until every node has all acknowledged writes",
                 format_elapsed_seconds(started),
             );
             state_consistency::check_consistency(&cluster.addresses(), HEAL_TIMEOUT, &mut report).await;
@@ -70,7 +70,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         }
         if let Some(alarm) = data_loss_alert(server, &cluster).await {
             report.add_measurement(
-                "the cluster reports the problem after",
+                "time until the cluster reports the data loss",
                 format_elapsed_seconds(started),
             );
             report.add_measurement("reported warning", alarm);

@@ -25,7 +25,7 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Guaranteed time within which an idle node exits after SIGTERM, including the leadership transfer.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs all steps once.
+/// Scales the cluster up and down, restarts it, and replaces a lost disk, all under write load.
 pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
     let specs = Cluster::specs(server, NODES_MAX, scratch.path())?;
@@ -89,7 +89,7 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
             },
         );
     }
-    report.add_measurement("removal of a node", &removals);
+    report.add_measurement("time to remove a node", &removals);
     log_progress(format!("{FINAL_NODES} nodes"));
     Ok(())
 }
@@ -107,7 +107,7 @@ async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::
         });
         start(node).await?;
     }
-    report.add_measurement("from SIGTERM to exit", &stops);
+    report.add_measurement("time from SIGTERM to exit", &stops);
     report.require(stops.max() < SHUTDOWN_TIMEOUT, || {
         format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });

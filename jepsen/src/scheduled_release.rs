@@ -19,7 +19,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::POLL_INTERVAL;
 use crate::verdict::{Report, log_progress};
 
-/// Time from a request until its scheduled time.
+/// How far in the future each release is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The leader is killed at most this long before or after the scheduled time. It publishes within a few milliseconds.
@@ -31,10 +31,10 @@ const FAILOVER_THRESHOLD_MS: i64 = 200;
 const INITIAL_CONTENT: &str = "before";
 const SCHEDULED_CONTENT: &str = "after";
 
-/// Parameters of the scenario.
+/// Parameters of the scheduled release failover scenario.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Number of kills.
+    /// Number of times to kill the leader.
     pub count: usize,
     /// Maximum clock skew between the nodes.
     pub clocks: Duration,
@@ -120,7 +120,7 @@ async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Re
         let published_ms = publish_time_ms(client, &round_data_id(round)).await?;
         by_next += usize::from(published_ms - at_ms > FAILOVER_THRESHOLD_MS);
     }
-    report.add_measurement("published by the next leader", by_next);
+    report.add_measurement("scheduled changes published by the next leader", by_next);
     let least = moments.len() / 10;
     report.require((least..=moments.len() - least).contains(&by_next), || {
         "the kills were nearly all before, or nearly all after, the scheduled publish".to_owned()
@@ -183,7 +183,7 @@ async fn kill_at_scheduled_time(
     cluster.nodes[leader].wait_until_writable(START_TIMEOUT).await?;
     let around = i128::from(around_ms) - i128::from(KILL_JITTER_MS);
     let reported = format!(
-        "node {}, {around} ms after the scheduled time; published {} ms later",
+        "killed node {} {around} ms after the scheduled time; the change was published {} ms later",
         leader + 1,
         taken.as_millis()
     );

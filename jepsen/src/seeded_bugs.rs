@@ -1,4 +1,4 @@
-//! Tests the chaos and naming scenarios themselves: they must detect bugs that were deliberately seeded into the
+//! Tests the chaos and naming scenarios themselves: they must detect bugs that were deliberately injected into the
 //! server.
 //!
 //! The server is built with `--features seeded-bugs`, which releases never use. The variable `SEEDED_BUG` activates
@@ -39,7 +39,7 @@ pub enum DetectingScenario {
     Naming,
 }
 
-/// Bugs of `crates/domain/src/seeded.rs` that these scenarios must find. That file has more, which other tests find.
+/// The injected bugs of `crates/domain/src/seeded.rs` that these scenarios must detect. Other tests cover the rest.
 pub const BUGS: [Bug; 9] = [
     Bug {
         name: "stale-read",
@@ -61,7 +61,7 @@ pub const BUGS: [Bug; 9] = [
     },
     Bug {
         name: "unsynced-ack",
-        description: "followers acknowledge, and a leader counts its own copy, before fsync",
+        description: "followers and the leader treat log entries as durable before fsync",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Power],
     },
@@ -97,10 +97,10 @@ pub const BUGS: [Bug; 9] = [
     },
 ];
 
-/// Message that a server with seeded bugs prints at its start.
+/// Message that a server with injected bugs prints at its start.
 const SEEDED_BUGS_BANNER: &str = "built with seeded bugs";
 
-/// Parameters of the search for seeded bugs.
+/// Parameters of the search for injected bugs.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Bugs to look for; all if empty.
@@ -111,11 +111,11 @@ pub struct Plan {
     pub duration: Duration,
     /// Maximum number of runs to detect each bug.
     pub runs: u64,
-    /// How partitions are simulated.
+    /// How network partitions are simulated.
     pub network: PartitionMethod,
 }
 
-/// Looks for each bug in turn.
+/// Enables each injected bug in turn, and checks that its scenario detects it.
 pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
     report.add_measurement("first seed", plan.first_seed);
@@ -154,7 +154,7 @@ async fn detect_bug(
         match found.verdict() {
             Verdict::Violated => {
                 let first = found.violations().first().cloned().unwrap_or_default();
-                report.add_measurement(bug.name, format!("found in run {run}, seed {seed}: {first}"));
+                report.add_measurement(bug.name, format!("bug detected in run {run}, seed {seed}: {first}"));
                 return Ok(());
             }
             Verdict::Void if found.measurement("disks").starts_with("none") => {
@@ -168,7 +168,7 @@ async fn detect_bug(
         }
     }
     report.add_violation(format!(
-        "{} was not found in {} runs starting at seed {}",
+        "injected bug {} was not detected in {} runs starting at seed {}",
         bug.name, plan.runs, plan.first_seed
     ));
     Ok(())
@@ -213,7 +213,7 @@ async fn run_once(
     chaos::run(server, directory, output, &one).await
 }
 
-/// Checks that the server was built with seeded bugs. An ordinary server would pass every run, which would prove
+/// Checks that the server was built with injected bugs. An ordinary server would pass every run, which would prove
 /// nothing.
 async fn require_seeded_build(server: &Path, scratch: &ScratchDir) -> anyhow::Result<()> {
     let specs = Cluster::specs(server, 1, &scratch.path().join("confession"))?;

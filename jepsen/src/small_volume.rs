@@ -18,7 +18,7 @@ use crate::disk::SmallVolume;
 use crate::node::{Node, NodeSpec};
 use crate::verdict::{Report, log_progress};
 
-/// Length of a config's content, excluding its number.
+/// Length of a config's content, excluding the index embedded in it.
 const CONTENT_BYTES: usize = 100_000;
 
 /// Timeout of a request, which may have to wait for a compaction on a busy machine.

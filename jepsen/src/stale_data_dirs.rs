@@ -19,14 +19,15 @@ use crate::verdict::{Report, log_progress};
 
 const WRITERS: usize = 4;
 
-/// Writes per second and writer.
+/// Writes per second per writer.
 const RATE: f64 = 50.0;
 
 /// Time within which a returning node has definitely connected to the others. It connects within a second, and gets an
 /// immediate response.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Maximum duration of a write while a foreign node connects. It allows for a slow disk, but not for an election.
+/// Maximum duration of a write while a node from another cluster connects. It allows for a slow disk, but not
+/// for an election.
 const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 
 /// Runs each scenario with an outdated, foreign or duplicated data directory.
@@ -191,7 +192,7 @@ async fn run_duplicate_node(
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch
-        .stop_and_check(&mut cluster.nodes[2], "a copy of its data directory", report)
+        .stop_and_check(&mut cluster.nodes[2], "a duplicate node with a copied data directory", report)
         .await;
     copy.kill()?;
     log_progress("ran a copy of a data directory alongside the original");

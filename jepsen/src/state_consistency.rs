@@ -38,7 +38,7 @@ pub async fn check_consistency(addresses: &[SocketAddr], timeout: Duration, repo
     for (place, address) in addresses.iter().enumerate() {
         let mut output = divergence_metrics(*address).await;
         if output.is_none() {
-            report.add_measurement("data compared", "not reported by the nodes");
+            report.add_measurement("data compared", "the nodes export no state digest metrics");
             return;
         }
         while output.is_none_or(|(_, compared)| compared < enough) && Instant::now() < deadline {

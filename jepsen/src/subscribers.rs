@@ -25,7 +25,7 @@ const INSTANCES_PER_SERVICE: u32 = 10;
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout of a call.
 const CALL_TIMEOUT: Duration = Duration::from_secs(5);
-/// Maximum time until all clients have registered, and until all lists are complete at the end.
+/// Maximum time until all clients have registered, and until all instance lists are complete at the end.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// The running clients.
@@ -50,7 +50,7 @@ impl SubscriberState {
         self.lists.fetch_add(1, Relaxed);
         if hosts == 0 && self.all_registered.load(Relaxed) {
             let mut wrong = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
-            wrong.push(format!("client {client} received an empty list via {from}"));
+            wrong.push(format!("client {client} received an empty instance list via {from}"));
         }
     }
 }
@@ -107,7 +107,7 @@ impl Subscribers {
         }
         let wrong = std::mem::take(&mut *self.shared.errors.lock().unwrap_or_else(PoisonError::into_inner));
         wrong.into_iter().for_each(|what| report.add_violation(what));
-        report.add_measurement("lists received by gRPC clients", self.shared.lists.load(Relaxed));
+        report.add_measurement("instance lists received by gRPC clients", self.shared.lists.load(Relaxed));
         report.add_measurement("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
     }
 }

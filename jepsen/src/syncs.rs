@@ -1,4 +1,4 @@
-//! Uses strace to check that a majority syncs before each response, and to count how many writes share a sync.
+//! Uses strace to check that a majority fsyncs before each response, and to count how many writes share an fsync.
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -16,16 +16,16 @@ use crate::verdict::{Report, log_progress};
 /// Number of writes that are traced one by one.
 const TRACED_WRITES: usize = 30;
 
-/// Traced system calls: syncs, and those that write to files or send to clients.
+/// Traced system calls: fsyncs, and those that write to files or send to clients.
 const TRACED_SYSCALLS: &str = "fdatasync,fsync,write,pwrite64,writev,sendto,sendmsg";
 
-/// Numbers of clients for which the writes per sync are measured.
+/// Numbers of clients for which the writes per fsync are measured.
 const CLIENTS: [usize; 3] = [1, 32, 256];
 
 /// Duration of each measurement.
 const MEASUREMENT_DURATION: Duration = Duration::from_secs(3);
 
-/// Traces single writes through a cluster of three nodes. Then counts syncs under load with one node and with three.
+/// Traces single writes through a cluster of three nodes. Then counts fsyncs under load with one node and with three.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("syncs");
     if !strace::is_available() {
@@ -38,7 +38,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     for nodes in [1, 3] {
         count_writes_per_sync(server, scratch, nodes, &mut report)
             .await
-            .with_context(|| format!("failed to count syncs (nodes: {nodes})"))?;
+            .with_context(|| format!("failed to count fsyncs (nodes: {nodes})"))?;
     }
     Ok(report)
 }
@@ -67,7 +67,7 @@ fn unix_time_secs() -> f64 {
         .as_secs_f64()
 }
 
-/// Counts the log syncs that completed within a period, excluding syncs of the state and of the file that records the
+/// Counts the log fsyncs that completed within a period, excluding fsyncs of the state and of the file that records the
 /// fsync position.
 fn count_log_syncs(calls: &[Syscall], from: f64, to: f64) -> usize {
     let within = |call: &&Syscall| call.entered >= from && call.returned <= to;
@@ -95,7 +95,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         if outcome == Outcome::Done(()) {
             writes.push((node, sent, unix_time_secs()));
         }
-        // The pause ensures that no write shares a sync with another one.
+        // The pause ensures that no write shares an fsync with another one.
         sleep(Duration::from_millis(30)).await;
     }
     // strace writes its lines with a delay. Its files are complete once the servers have exited.
@@ -113,7 +113,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
             .find(|call| call.entered >= *sent && call.entered <= *received);
         let Some(response) = response else {
             report.mark_inconclusive(format!(
-                "the response sent by node {} is not in its trace",
+                "the response sent by node {} is missing from its strace output",
                 node + 1
             ));
             continue;
@@ -133,7 +133,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         }
     }
     report.add_measurement(
-        "writes acknowledged after a sync on a majority",
+        "writes acknowledged after an fsync on a majority of nodes",
         format!("{on_majority} of {}", writes.len()),
     );
     report.require(writes.len() == TRACED_WRITES, || {
@@ -170,7 +170,7 @@ async fn count_writes_per_sync(
         let syncs = count_log_syncs(&calls, from, to);
         report.require(figures.operations > 0 && syncs > 0, || {
             format!(
-                "{clients} clients: {} writes, {syncs} syncs in the trace",
+                "{clients} clients: {} writes, {syncs} fsyncs in the strace output",
                 figures.operations
             )
         });
@@ -182,7 +182,7 @@ async fn count_writes_per_sync(
             reason = "the counts are far below 2^52, so they fit in an f64 exactly"
         )]
         let share = figures.operations as f64 / syncs.max(1) as f64;
-        let name = format!("{nodes} node(s), {clients} clients: writes per sync on the leader");
+        let name = format!("{nodes} node(s), {clients} clients: writes per fsync on the leader");
         report.add_measurement(
             &name,
             format!("{share:.1} ({} writes, {syncs} syncs)", figures.operations),

@@ -1,4 +1,4 @@
-//! Runs the three-node example from the r-nacos announcement verbatim, and checks config replication.
+//! Runs r-nacos' documented three-node example verbatim, and checks config replication.
 
 use std::time::Duration;
 
@@ -9,15 +9,15 @@ use crate::verdict::Report;
 use loadtest::process::ScratchDir;
 use loadtest::run::CONFIGS_PATH;
 
-/// HTTP ports in the announcement.
+/// HTTP ports used in r-nacos' three-node example.
 const PORTS: [u16; 3] = [8848, 8849, 8850];
 
 /// Maximum time until a publish on one node is visible on another. In practice it takes milliseconds.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Starts three nodes with the settings in the announcement, publishes on each, and reads on each.
+/// Starts three nodes with the settings of the r-nacos example, publishes on each, and reads on each.
 ///
-/// With `own_ports` the nodes use the ports from the announcement (8848 to 8850 and 9848 to 9850); otherwise they use
+/// With `own_ports` the nodes use the ports of that example (8848 to 8850 and 9848 to 9850); otherwise they use
 /// free ports.
 pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("announcement");
@@ -74,10 +74,10 @@ pub(crate) async fn start_example_cluster(
     };
     for node in &mut cluster.nodes {
         node.start()?;
-        // Start the nodes one at a time, as a user who follows the r-nacos announcement would.
+        // Start the nodes one at a time, as a user who follows the r-nacos example would.
         let taken = node.wait_until_writable(START_TIMEOUT).await?;
         report.add_measurement(
-            &format!("node {} accepts its first write after", node.spec.id),
+            &format!("time until node {} accepts its first write", node.spec.id),
             format!("{} ms", taken.as_millis()),
         );
     }
@@ -97,7 +97,7 @@ fn use_example_ports(specs: &mut [NodeSpec]) {
         .for_each(|spec| spec.join = Some(founder.clone()));
 }
 
-/// Sets the data directory as in the files env01 to env03: `db0N`, relative to the working directory.
+/// Sets the data directory as in the r-nacos example's env files: `db0N`, relative to the working directory.
 fn use_example_data_dir(spec: &mut NodeSpec) {
     let name = format!("db0{}", spec.id);
     spec.data = spec.directory.join(&name);

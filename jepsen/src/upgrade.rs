@@ -43,10 +43,10 @@ const POLL_HOLD_TIME: Duration = Duration::from_secs(10);
 /// Setting that pins the feature level of the cluster, so that a rollback remains possible.
 const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
 
-/// Parameters of the scenario.
+/// Parameters of the rolling upgrade scenario.
 #[derive(Debug, Clone)]
 pub struct Plan {
-    /// Binary of the older version.
+    /// Path to the server binary of the older version.
     pub from: PathBuf,
     /// Number of clients that write continuously and do not retry failed writes.
     pub writers: usize,
@@ -103,7 +103,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("at the end: {error:#}"));
     }
-    report.add_measurement("replacement of a node", &replacements);
+    report.add_measurement("time to replace a node's binary", &replacements);
     report.require(ledger.count(WriteOutcome::Done) >= replacements.count(), || {
         "fewer than one write per node replacement was acknowledged".to_owned()
     });
@@ -133,7 +133,7 @@ pub(crate) async fn replace_binary(
     Ok(())
 }
 
-/// Results of the clients.
+/// Latencies and errors that clients observed during the upgrade.
 #[derive(Debug, Default)]
 struct ClientResults {
     latencies: Durations,
@@ -217,7 +217,7 @@ impl RetryingClients {
             if !knows(heard) {
                 let heard = heard.load(Ordering::Relaxed);
                 report.add_violation(format!(
-                    "listener {number} is at change {heard}, but the last change was {last}"
+                    "listener {number} last received config change {heard}, expected {last}"
                 ));
             }
         }
@@ -230,8 +230,8 @@ impl RetryingClients {
             .into_iter()
             .for_each(|what| report.add_violation(what));
         report.add_measurement("write and read latency, including retries", &notes.latencies);
-        report.add_measurement("from a change to its listeners", &notes.notification_delays);
-        report.require(last > 0, || "no change was acknowledged".to_owned());
+        report.add_measurement("time from a config change until listeners are notified", &notes.notification_delays);
+        report.require(last > 0, || "no config change was acknowledged".to_owned());
         report.require(notes.notification_delays.count() > 0, || {
             "no listener was notified of a change".to_owned()
         });

@@ -177,7 +177,7 @@ impl fmt::Display for Durations {
         let (p50, p99, max) = (self.percentile(50), self.percentile(99), self.max());
         write!(
             f,
-            "p50 {} ms, p99 {} ms, max {} ms of {}",
+            "p50 {} ms, p99 {} ms, max {} ms ({} samples)",
             ms(p50),
             ms(p99),
             ms(max),

@@ -1,4 +1,4 @@
-//! The gRPC part of the minimal server. It uses h2 without a framework, decodes only the envelope, and returns
+//! The gRPC part of the baseline server. It uses h2 without a framework, decodes only the envelope, and returns
 //! precomputed responses.
 //!
 //! Like [`baseline_server`](crate::baseline_server), it is a fixed baseline. It handles server checks, health checks, config queries and

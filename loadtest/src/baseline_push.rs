@@ -1,5 +1,5 @@
-//! The part of the minimal server that stores services and pushes their instance lists, as a lower bound for
-//! `loadtest company`.
+//! The part of the baseline server that stores services and pushes their instance lists, as a lower bound for
+//! the application simulation (`loadtest company`).
 //!
 //! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
 //! discarded. Nothing is retried, coalesced or removed.
@@ -31,7 +31,7 @@ struct Service {
     /// The last registration of each address.
     registrations: BTreeMap<String, Payload>,
     changes: i64,
-    /// The response to a subscription.
+    /// The pre-encoded response to a subscribe request.
     response: Bytes,
     subscribers: Vec<Arc<PushStream>>,
 }
@@ -109,7 +109,7 @@ mod tests {
     use crate::company::{WorkdayPlan, run};
 
     #[tokio::test]
-    async fn small_workday_simulation_gets_correct_lists() {
+    async fn simulated_applications_get_correct_instance_lists() {
         let port = crate::ports::free_port_pairs(1).expect("a free port")[0];
         let dir = crate::process::ScratchDir::new(None, "floor").expect("a folder");
         let plan = WorkdayPlan {

@@ -1,7 +1,7 @@
 //! A minimal server that gives a lower bound for the cost of any server. It uses hyper with two threads, returns
 //! precomputed responses, and stores writes with group commit: one fdatasync per batched append.
 //!
-//! Any cost of a real server *above this baseline* is its own overhead. The minimal server must not be slowed down to
+//! Any cost of a real server *above this baseline* is its own overhead. The baseline server must not be slowed down to
 //! make comparisons look better.
 //!
 //! It handles config publishes and reads, and instance registrations, heartbeats and list queries. Every config has the
@@ -54,13 +54,13 @@ struct PendingWrite {
 /// Data shared by all connections.
 pub(crate) struct BaselineServer {
     content: Bytes,
-    /// List of instances in every service.
+    /// The pre-encoded instance list that is returned for every service.
     list: Bytes,
     log: mpsc::SyncSender<PendingWrite>,
     syncs: Arc<AtomicU64>,
 }
 
-/// Options of the minimal server.
+/// Options of the baseline server.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BaselineServerOptions {
     /// Size of the content of every config.

@@ -31,9 +31,9 @@ const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 const CONCURRENCY: usize = 16;
 /// Number of clients that listen or subscribe at full scale.
 pub(crate) const WATCHING_CLIENTS: usize = 18_000;
-/// Label of the memory per client.
+/// Result label for the memory used per client.
 pub(crate) const KIB_PER_CLIENT: &str = "KiB per client";
-/// Label of the memory per listener or subscription.
+/// Result label for the memory used per listener or subscription.
 pub(crate) const BYTES_PER_WATCH: &str = "bytes per watch";
 
 /// A capacity test case.
@@ -54,7 +54,7 @@ pub enum Case {
     Overflow,
 }
 
-/// Parameters of a run.
+/// Parameters of a capacity test.
 #[derive(Debug, Clone)]
 pub struct CapacityPlan {
     /// HTTP address of the node.
@@ -73,7 +73,7 @@ pub struct CapacityPlan {
     pub offers_gzip: bool,
 }
 
-/// Results of a run.
+/// Results of a capacity test.
 #[derive(Debug, Clone, Serialize)]
 pub struct CapacityResults {
     /// The case that was run.

@@ -19,7 +19,7 @@ pub(super) struct CapacityArguments {
     /// option.
     #[arg(long)]
     memory: Option<String>,
-    /// Cases to run.
+    /// Capacity test cases to run.
     #[arg(
         long,
         value_enum,
@@ -27,7 +27,7 @@ pub(super) struct CapacityArguments {
         default_value = "listeners,subscriptions,instances,wide,config"
     )]
     case: Vec<Case>,
-    /// Fractions of the full size; one run per value.
+    /// Scale factors, where 1 is the test case's full size; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [0.1, 0.333, 1.0])]
     scale: Vec<f64>,
     /// Override the number of listeners or subscriptions per client, or instances per service.

@@ -24,7 +24,7 @@ const SATURATION_THRESHOLD: f64 = 0.9;
 /// Duration of the load before each measurement.
 const WARM_UP: Duration = Duration::from_millis(500);
 
-/// Parameters of the measurement.
+/// Parameters of the comparison of a single node and a cluster.
 #[derive(Debug, Clone)]
 pub struct ClusterPlan {
     /// Server binaries, which are measured alternately.
@@ -93,7 +93,7 @@ impl ClusterMeasurement {
 pub struct ClusterComparison {
     /// Server binary.
     pub server: PathBuf,
-    /// Number of clients in both setups.
+    /// Number of clients in both the single-node and the cluster measurement.
     pub clients: usize,
     /// One-way delay between nodes, in milliseconds.
     pub delay_ms: f64,
@@ -353,10 +353,10 @@ impl ClusterComparison {
         (ratio(&self.one, &other.one), ratio(&self.cluster, &other.cluster))
     }
 
-    /// A table of CPU time by thread, messages and syncs, for the leader and the followers. The values are medians.
+    /// A table of CPU time by thread, messages and fsyncs, for the leader and the followers. The values are medians.
     #[must_use]
     pub fn format_profile(&self) -> String {
-        let mut lines = String::from("per write: one node, leader, follower\n");
+        let mut lines = String::from("cost per write (columns: single node, leader, follower)\n");
         let mut names: Vec<&String> = self
             .cluster
             .iter()

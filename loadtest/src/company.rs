@@ -22,7 +22,7 @@ use crate::procfs::{self, Usage};
 use crate::results::Latency;
 use crate::run::resolve_addresses;
 
-// The names of the phases.
+// Phase names, as shown in the results.
 pub(crate) const ARRIVE: &str = "arrive";
 pub(crate) const IDLE: &str = "idle";
 pub(crate) const CHANGE: &str = "change";
@@ -31,10 +31,10 @@ const NODE_LOSS: &str = "lose a node";
 /// Interval at which convergence is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// Parameters of a run.
+/// Parameters of the application simulation.
 #[derive(Debug, Clone)]
 pub struct WorkdayPlan {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// HTTP addresses of the nodes.
     pub addresses: Vec<String>,
@@ -51,27 +51,27 @@ pub struct WorkdayPlan {
     pub after_loss: Duration,
     /// Phases to skip.
     pub skipped: Vec<OptionalPhase>,
-    /// Time limit for all lists to converge after the applications start, or a node is killed.
+    /// Time limit for all instance lists to converge after the applications start, or a node is killed.
     pub connect_timeout: Duration,
-    /// Time limit for all lists to converge at the end of the idle and change phases.
+    /// Time limit for all instance lists to converge at the end of the idle and change phases.
     pub change_timeout: Duration,
 }
 
-/// A phase that follows the startup.
+/// A simulation phase after application startup that can be skipped.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum OptionalPhase {
     /// Applications only send health checks.
     Idle,
-    /// Instances change.
+    /// Applications update their instances at a fixed rate.
     Change,
     /// A node is killed.
     NodeLoss,
 }
 
-/// Results of a run.
+/// Results of the application simulation.
 #[derive(Debug, Clone, Serialize)]
 pub struct WorkdayResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of applications.
     pub applications: usize,
@@ -86,11 +86,12 @@ pub struct Phase {
     pub name: &'static str,
     /// Duration in seconds.
     pub seconds: f64,
-    /// Seconds from the last action until every application is connected and every list is correct; `None` on timeout.
+    /// Seconds from the last action until every application is connected and every instance list is correct;
+    /// `None` on timeout.
     pub right_after_s: Option<f64>,
-    /// Number of lists received, in responses and pushes.
+    /// Number of instance lists received, in responses and pushes.
     pub lists: u64,
-    /// Number of these lists that were pushed.
+    /// Number of instance lists received as pushes.
     pub pushed_lists: u64,
     /// Time from an instance change until a subscriber receives it, in µs.
     pub delay_us: Latency,
@@ -166,7 +167,7 @@ pub async fn run(
     })
 }
 
-/// Waits until every application is connected and has the correct lists. Returns how long that took.
+/// Waits until every application is connected and has the correct instance lists. Returns how long that took.
 async fn wait_for_convergence(company: &SimulatedApplications, limit: Duration) -> Option<Duration> {
     let (started, mut from) = (Instant::now(), 0);
     while started.elapsed() < limit {
@@ -223,7 +224,7 @@ impl<'a> PhaseMeasurement<'a> {
 }
 
 impl WorkdayResults {
-    /// Returns true if nothing was rejected, no list was incomplete, and all lists converged in each phase.
+    /// Returns true if nothing was rejected, no list was incomplete, and all instance lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
         let is_ok = |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();

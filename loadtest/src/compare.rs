@@ -23,7 +23,7 @@ use crate::statistics::{Summary, median};
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// Number of rounds.
+    /// Number of measurement rounds.
     #[serde(default = "default_rounds")]
     pub rounds: usize,
     /// Duration of a measurement, in seconds.
@@ -74,14 +74,14 @@ fn default_keys() -> u32 {
 pub struct Report {
     /// All runs in the order in which they took place.
     pub runs: Vec<RunResults>,
-    /// One row for each combination of workload, number of connections and peer.
+    /// One row for each combination of workload, number of connections and server.
     pub rows: Vec<Row>,
 }
 
-/// Medians of a peer over all rounds.
+/// Median results of one server over all rounds.
 #[derive(Debug, Serialize)]
 pub struct Row {
-    /// Name of the peer.
+    /// Name of the compared server.
     pub name: String,
     /// Name of the workload.
     pub work: &'static str,
@@ -89,10 +89,10 @@ pub struct Row {
     pub connections: usize,
     /// Median number of correct responses per second.
     pub per_second: f64,
-    /// Median CPU time of the server per operation, in µs, for all processes of the peer.
+    /// Median CPU time of the server per operation, in µs, for all processes of that server.
     pub cpu_us_per_op: f64,
-    /// Ratio of this CPU time to that of the first peer in the same round: lowest, median and highest. Below 1 is
-    /// better.
+    /// Ratio of the CPU time per operation to that of the first server in the same round: lowest, median and
+    /// highest. Below 1 is better.
     pub cpu_ratio: [f64; 3],
     /// Number of wrong, rejected, missing and lost responses in all rounds.
     pub errors: u64,
@@ -118,7 +118,7 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Keeps only the named peers, or all peers if `names` is empty. Fails if a name does not exist.
+    /// Keeps only the named servers, or all if `names` is empty. Fails if a name does not exist.
     pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(
@@ -132,8 +132,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Starts the peers, measures them alternately, and returns the report. `tell` receives a progress line after each
-    /// run.
+    /// Starts the servers, measures them alternately, and returns the report. `tell` receives a progress line
+    /// after each run.
     pub async fn run(&self, scratch: &ScratchDir, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {

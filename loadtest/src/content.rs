@@ -1,7 +1,7 @@
-//! Keys and contents that can be checked without being stored.
+//! Generates config keys and contents deterministically, so that responses can be verified without storing them.
 //!
-//! Each content is a pure function of seed, key and version, so the generator can compare every response byte by byte
-//! while storing only versions. The contents are random, so that compression gives a server no advantage.
+//! Each content is a pure function of seed, key and version, so only versions need to be tracked. The
+//! contents are random, so that compression gives a server no advantage.
 
 /// Size of the random pool beyond the content size. Each content is a slice of the pool.
 const POOL_BYTES: usize = 256 << 10;

@@ -75,7 +75,7 @@ pub struct DnsLoadClient {
     queries: Vec<Vec<u8>>,
     /// Number of instances per service; `None` for the echo server.
     instances_per_service: Option<usize>,
-    /// The service that was queried last.
+    /// Index of the service that was queried last.
     last: usize,
 }
 

@@ -26,7 +26,7 @@ pub mod config;
 /// Time after which a notification counts as missing. Nacos retries a push after three seconds.
 pub(crate) const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Parameters of the measurement.
+/// Parameters of the notification fan-out measurement.
 #[derive(Debug, Clone)]
 pub struct FanoutPlan {
     /// Name of the server, for the report.
@@ -44,7 +44,7 @@ pub struct FanoutPlan {
 /// Results of a fan-out run. Times are measured from when a change is sent.
 #[derive(Debug, Clone, Serialize)]
 pub struct FanoutResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of listening connections.
     pub clients: usize,
@@ -93,7 +93,7 @@ pub(crate) trait FanoutTarget {
 struct PushTracker {
     epoch: Instant,
     matcher: PushMatcher,
-    /// Number of the current change. Each client keeps the number of the last change of which it was notified.
+    /// Sequence number of the change being measured. Each client tracks the last one that it was notified of.
     round: AtomicU32,
     notified: AtomicU64,
     repeated: AtomicU64,
@@ -305,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn client_counts_once_per_change_and_only_matching_pushes() {
+    fn duplicate_and_unrelated_pushes_are_not_counted() {
         let board = PushTracker::new(
             Arc::new(|push, _| push.type_name() == ConfigChangeNotifyRequest::TYPE),
             2,

@@ -32,10 +32,10 @@ const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 /// Number of connections that publish the initial configs.
 const FILL_CONNECTIONS: usize = 32;
-/// Reserved number of the instance that is repeatedly registered and removed.
+/// Reserved ID of the instance that is repeatedly registered and removed.
 const PROBE_INSTANCE: u32 = 1 << 23;
 
-/// Parameters of the measurement.
+/// Parameters of the registry sync measurement.
 #[derive(Debug, Clone)]
 pub struct RegistrySyncPlan {
     /// Path to the rnacos binary.
@@ -44,13 +44,13 @@ pub struct RegistrySyncPlan {
     pub remote: ServerBinary,
     /// Number of configs on the remote server.
     pub configs: u32,
-    /// Number of services. Half of them are registered on each side.
+    /// Number of services. Half of them are registered in each of the two registries.
     pub services: u32,
     /// Number of instances of each service.
     pub instances: u32,
-    /// Size of each content, in bytes.
+    /// Content size of each config, in bytes.
     pub size: usize,
-    /// Number of changes of each type.
+    /// Number of config and instance changes of each type whose sync delay is measured.
     pub changes: usize,
     /// Duration of the idle period in which CPU time is measured.
     pub idle_period: Duration,
@@ -59,18 +59,18 @@ pub struct RegistrySyncPlan {
 /// Propagation delay of one type of change.
 #[derive(Debug, Clone, Serialize)]
 pub struct PropagationDelay {
-    /// What was changed, and where.
+    /// Description of the change, including the registry in which it was made.
     pub what: String,
-    /// Median, in milliseconds.
+    /// Median propagation delay, in milliseconds.
     pub p50_ms: u64,
-    /// Maximum, in milliseconds.
+    /// Maximum propagation delay, in milliseconds.
     pub longest_ms: u64,
 }
 
 /// Resource usage of a server.
 #[derive(Debug, Clone, Serialize)]
 pub struct ServerCosts {
-    /// Name of the server.
+    /// Name of the server under test.
     pub server: String,
     /// CPU time of the initial sync, in seconds.
     pub copy_cpu_seconds: f64,
@@ -95,7 +95,7 @@ pub struct SyncResults {
     pub copy_seconds: f64,
     /// Propagation delays of later changes.
     pub arrivals: Vec<PropagationDelay>,
-    /// Number of instances that either side did not list at the end.
+    /// Number of instances that the local or the remote registry did not list at the end.
     pub missing: u64,
     /// Resource usage of the local server, then of the remote one.
     pub costs: Vec<ServerCosts>,
@@ -148,7 +148,7 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
     // minute.
     anyhow::ensure!(
         copies >= plan.changes * 10,
-        "with {} changes, each side needs {} instances, got {copies}",
+        "measuring {} changes needs at least {} instances in each registry, got {copies}",
         plan.changes,
         plan.changes * 10
     );
@@ -223,7 +223,7 @@ fn service_name(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
-/// Returns the number of an instance, from which its address is derived.
+/// Returns the index of an instance, from which its address is derived.
 fn instance_index(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
     service * plan.instances + number
 }
@@ -284,7 +284,7 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
     }
 }
 
-/// Changes configs and instances on each side, and measures the time until the other side has each change.
+/// Changes configs and instances in each registry, and measures the time until the other registry has them.
 async fn measure_propagation(
     plan: &RegistrySyncPlan,
     here: SocketAddr,
@@ -340,7 +340,7 @@ async fn measure_propagation(
     Ok(found)
 }
 
-/// Publishes a config on one side, and measures the time until the other side has it.
+/// Publishes a config in one registry, and measures the time until the other registry has it.
 async fn config_propagation_time(
     from: SocketAddr,
     to: SocketAddr,

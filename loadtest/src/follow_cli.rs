@@ -20,16 +20,16 @@ pub(crate) struct SyncArguments {
     /// Number of configs.
     #[arg(long, default_value_t = 1_000)]
     configs: u32,
-    /// Number of services. Half of them are registered on each side.
+    /// Number of services. Half of them are registered in each of the two registries.
     #[arg(long, default_value_t = 200)]
     services: u32,
     /// Number of instances of each service.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=100))]
     instances: u32,
-    /// Size of each content, in bytes.
+    /// Content size of each config, in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
-    /// Number of changes of each type.
+    /// Number of config and instance changes of each type whose sync delay is measured.
     #[arg(long, default_value_t = 10)]
     changes: usize,
     /// Duration of the idle period in which CPU time is measured, in seconds.

@@ -98,7 +98,7 @@ pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyh
     })
 }
 
-/// Measures a server that took `seconds` from its start to its first response.
+/// Measures the memory and disk usage of a server that has just started. `seconds` is its startup time.
 pub async fn measure_start(
     plan: &Plan,
     dir: &Path,

@@ -30,7 +30,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::ports::GRPC_OFFSET;
 
-/// Length of the prefix of a push that contains its request ID.
+/// Number of leading bytes of a push that are searched for its request ID.
 const ID_PREFIX_BYTES: u64 = 512;
 
 /// Flow-control window per stream and connection. It is large enough that no response waits for a window update.
@@ -54,14 +54,14 @@ pub fn ignore_pushes() -> PushHandler {
 /// Client options: how the client identifies itself, and how it handles compression.
 #[derive(Debug, Clone, Copy)]
 pub struct ClientOptions {
-    /// Client version in the registration.
+    /// Client version sent in the connection setup request.
     pub version: &'static str,
     /// The `module` label in the connection setup. The Java server accepts instances only from `naming`.
     pub module: &'static str,
     /// Whether the client offers gzip.
     pub offers_gzip: bool,
-    /// Whether the client acknowledges compressed lists without decompressing them. The push handler is then not
-    /// called.
+    /// Whether the client acknowledges compressed instance lists without decompressing them. The push handler
+    /// is then not called.
     pub skips_decompression: bool,
 }
 
@@ -95,7 +95,7 @@ struct ConnectionState {
     /// Set when the bidirectional stream ends, which unregisters the connection on the server.
     has_ended: AtomicBool,
     ended: Notify,
-    /// Number of pushed lists.
+    /// Number of pushed instance lists.
     lists: AtomicU64,
     /// Bytes received on the stream.
     pushed_bytes: AtomicU64,
@@ -435,7 +435,7 @@ fn decompress_prefix(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError
     read.map(|_| message).map_err(not_nacos_error)
 }
 
-/// Returns the acknowledgement of a compressed list, decompressing only its prefix.
+/// Returns the acknowledgement of a compressed instance list, decompressing only its prefix.
 fn ack_for_compressed_push(frame: &Frame) -> Result<Bytes, CallError> {
     let beginning = decompress_prefix(frame, ID_PREFIX_BYTES)?;
     let beginning = String::from_utf8_lossy(&beginning);

@@ -98,7 +98,7 @@ struct ResponseLayout {
 enum Body {
     /// The body is `inbound[start..end]`.
     Plain { start: usize, end: usize },
-    /// The body is all of `joined`.
+    /// A chunked body, reassembled in the connection's `joined` buffer.
     Joined,
 }
 

@@ -116,7 +116,7 @@ pub struct IdlePlan {
 /// A progress report of an idle run. Counts are cumulative.
 #[derive(Debug, Clone, Serialize)]
 pub struct IdleReport {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Seconds since all connections were open.
     pub seconds: f64,

@@ -44,7 +44,7 @@ pub struct Accounts {
     pub logins: Vec<(String, String)>,
 }
 
-/// Parameters of a run.
+/// Parameters of a login storm test.
 #[derive(Debug, Clone)]
 pub struct FleetPlan {
     /// HTTP address of the server.
@@ -175,7 +175,7 @@ fn spawn_reader(
     })
 }
 
-/// Reads at a constant rate until the fleet has started. A late response counts for each read that it delays.
+/// Reads at a constant rate until all applications have started. A late response counts for each read that it delays.
 async fn read_at_constant_rate(
     address: SocketAddr,
     request: Vec<u8>,

@@ -74,7 +74,7 @@ pub struct TokenValidationCost {
     pub open_us: f64,
     /// CPU time per read on the server that validates tokens, in microseconds.
     pub guarded_us: f64,
-    /// Median of the differences in all rounds, in microseconds.
+    /// CPU time of token validation per read, in µs: the median difference between the two servers.
     pub check_us: f64,
 }
 

@@ -1,4 +1,5 @@
-//! The `logins` and `login_storm` subcommands. `logins` starts two servers, one of which enforces authentication.
+//! The `logins` and `fleet` (login storm) subcommands. `logins` starts two servers, one of which enforces
+//! authentication.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;

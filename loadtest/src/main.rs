@@ -1,4 +1,4 @@
-//! `loadtest`: load over HTTP and gRPC, listeners, subscribers, idle connections, the minimal server, and comparisons
+//! `loadtest`: load over HTTP and gRPC, listeners, subscribers, idle connections, the baseline server, and comparisons
 //! of servers.
 
 use std::io::Write as _;
@@ -198,12 +198,12 @@ struct ConfigArguments {
     /// Seed for contents and keys.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Name of the disk sync counter in the servers' /metrics.
+    /// Name of the fsync counter in the servers' /metrics.
     #[arg(long, default_value = SYNC_METRIC)]
     sync_metric: String,
 }
 
-/// Metric with the number of syncs of rnacos' log writer.
+/// Metric with the number of fsyncs of rnacos' log writer.
 const SYNC_METRIC: &str = "rnacos_log_syncs_total";
 
 #[derive(Debug, Args)]
@@ -242,13 +242,13 @@ struct FloorArguments {
     /// Port on 127.0.0.1.
     #[arg(long)]
     port: u16,
-    /// Directory for the log.
+    /// Directory for the baseline server's write log.
     #[arg(long)]
     dir: PathBuf,
     /// Size of the content that every GET returns, in bytes.
     #[arg(long, default_value_t = 1024)]
     size: usize,
-    /// Skip the fdatasync.
+    /// Acknowledge writes without calling fdatasync.
     #[arg(long)]
     no_sync: bool,
     /// Store instances that are registered over gRPC, and push instance lists to subscribers.

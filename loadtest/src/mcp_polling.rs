@@ -29,7 +29,7 @@ const RELEASE_CONNECTIONS: usize = 32;
 /// Request timeout.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Parameters of a run.
+/// Parameters of the MCP polling test.
 #[derive(Debug, Clone)]
 pub struct McpPollingPlan {
     /// HTTP `host:port` of each node. Clients are distributed over all nodes.
@@ -48,7 +48,7 @@ pub struct McpPollingPlan {
     pub pids: Vec<u32>,
 }
 
-/// Results of a run.
+/// Results of the MCP polling test.
 #[derive(Debug, Clone, Serialize)]
 pub struct McpPollingResults {
     /// Number of MCP servers.
@@ -174,12 +174,12 @@ async fn release_mcp_server(sdk: &mut SdkClient, number: usize, tools: usize) ->
     let name = mcp_server_name(number);
     let server = json!({
         "name": name, "protocol": "mcp-streamable", "frontProtocol": "mcp-streamable",
-        "description": "A server of the load test", "versionDetail": {"version": "1.0.0"},
+        "description": "Sample MCP server for the load test", "versionDetail": {"version": "1.0.0"},
         "remoteServerConfig": {"exportPath": "/mcp"},
     });
     let tools = (0..tools).map(|tool| {
         json!({
-            "name": format!("tool-{tool}"), "description": "Does one of the things that this server can do",
+            "name": format!("tool-{tool}"), "description": "Sample MCP tool generated for the polling test",
             "inputSchema": {"type": "object", "properties": {"city": {"type": "string", "description": "A city"}}},
         })
     });

@@ -1,7 +1,7 @@
 //! Instances and services for load tests, and the requests for them.
 //!
-//! Every instance has a number, from which its address is derived. A response can therefore be checked without stored
-//! data: the address determines the service to which an instance belongs.
+//! Every instance has a numeric ID, from which its address is derived. A response can therefore be checked
+//! without stored data: the address determines the service to which an instance belongs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -30,7 +30,7 @@ pub const NAMESPACE: &str = "public";
 /// Port of every instance.
 pub const PORT: u16 = 8000;
 
-/// Upper limit of instance numbers: three bytes of an address in 10.0.0.0/8.
+/// Upper limit of instance IDs: three bytes of an address in 10.0.0.0/8.
 pub const INSTANCES_MAX: u32 = 1 << 24;
 
 /// `type` of a registration over gRPC.
@@ -39,13 +39,13 @@ pub const REGISTER: &str = "registerInstance";
 /// `type` of a deregistration over gRPC.
 pub const DEREGISTER: &str = "deregisterInstance";
 
-/// Address of an instance.
+/// Returns the IP address derived from an instance ID.
 #[must_use]
 pub fn ip(instance: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits((10 << 24) | (instance % INSTANCES_MAX))
 }
 
-/// Number of the instance with this address; `None` if it does not belong to a load test.
+/// ID of the instance with this address; `None` if it does not belong to a load test.
 #[must_use]
 pub fn instance_number(ip: &str) -> Option<u32> {
     let bits = ip.parse::<Ipv4Addr>().ok()?.to_bits();
@@ -75,7 +75,7 @@ pub struct InstanceList<'a> {
     /// The instances in the list.
     #[serde(borrow)]
     pub hosts: Vec<Host<'a>>,
-    /// Version stamp of the service.
+    /// Timestamp of the service's instance list.
     #[serde(default)]
     pub last_ref_time: i64,
 }
@@ -101,7 +101,7 @@ impl<'a> InstanceList<'a> {
         }
     }
 
-    /// Numbers of the load test's instances in the list, in ascending order.
+    /// IDs of the load test's instances in the list, in ascending order.
     #[must_use]
     pub fn instances(&self) -> Vec<u32> {
         let mut found: Vec<u32> = self
@@ -119,7 +119,7 @@ impl<'a> InstanceList<'a> {
 pub struct Registration<'a> {
     /// Name of the service without the group.
     pub service: &'a str,
-    /// Number of the instance.
+    /// ID of the instance, from which its IP address is derived.
     pub instance: u32,
     /// Metadata as a JSON object; may be empty.
     pub metadata: &'a str,

@@ -123,13 +123,14 @@ pub(crate) struct WorkdayArguments {
     /// Number of instance changes per second.
     #[arg(long, default_value_t = 50)]
     changes: u32,
-    /// Seconds to observe the lists after a node is killed. A node is killed only in a cluster started from --peers.
+    /// Seconds to observe the instance lists after a node is killed. A node is killed only in a cluster
+    /// started from --peers.
     #[arg(long, default_value_t = 60)]
     after_loss: u64,
     /// Phases to skip.
     #[arg(long, value_enum, value_delimiter = ',')]
     skip: Vec<company::OptionalPhase>,
-    /// Seconds to wait for correct lists in each phase. A timeout ends the run.
+    /// Seconds to wait for correct instance lists in each phase. A timeout ends the run.
     #[arg(long, default_value_t = 300)]
     timeout: u64,
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-/// Totals since the start of the process. Memory is the current value.
+/// A process's cumulative CPU time and disk writes, and its current memory usage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Usage {
     /// User and system CPU time of all threads, including exited ones, with a resolution of one clock tick (10 ms).
@@ -111,7 +111,7 @@ pub(crate) async fn wait_until_idle(pids: &[u32], limit: Duration) -> io::Result
 fn unreadable_file_error(file: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("/proc/<pid>/{file} has no such field"),
+        format!("a required field is missing from /proc/<pid>/{file}"),
     )
 }
 

@@ -14,7 +14,7 @@ pub const LATENCY_MICROS_MAX: u64 = 120_000_000;
 #[must_use]
 pub fn histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, LATENCY_MICROS_MAX, 3)
-        .unwrap_or_else(|_| unreachable!("constant bounds are valid"))
+        .unwrap_or_else(|_| unreachable!("the constant histogram bounds should be valid"))
 }
 
 /// Records a latency, clamped to the histogram's maximum.
@@ -53,7 +53,7 @@ impl Latency {
     }
 }
 
-/// Error counts by kind. All should be zero in a run whose results are used.
+/// Error counts by kind. The results of a load test are valid only if all are zero.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct Errors {
     /// Responses with a status other than 200.

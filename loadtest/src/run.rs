@@ -32,7 +32,7 @@ pub(crate) const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(5);
 /// Pause after a broken connection, so that a client does not connect to a stopped server in a busy loop.
 pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(20);
 
-/// Parameters of a run.
+/// Parameters of a load test.
 #[derive(Debug, Clone)]
 pub struct Plan {
     /// Name of the server, for the report.
@@ -59,7 +59,7 @@ pub struct Plan {
     pub seed: u64,
     /// Server processes whose CPU time and memory are reported; may be empty.
     pub pids: Vec<u32>,
-    /// Name of the servers' metric with the number of syncs.
+    /// Name of the servers' metric with the number of fsyncs.
     pub sync_metric: String,
 }
 
@@ -81,7 +81,7 @@ struct ConnectionStats {
     errors: Errors,
     /// Last acknowledged version of each of the connection's own keys; 0 for none.
     acknowledged: Vec<u32>,
-    /// Registered instances.
+    /// State of the naming workload, including the instances that this connection registered.
     naming: NamingClientState,
     /// gRPC connection, kept open until the instances registered over it are checked.
     grpc: Option<GrpcConnection>,
@@ -219,7 +219,7 @@ fn build_results(
     let mut operations = 0;
     for tally in tallies {
         all.add(&tally.histogram)
-            .unwrap_or_else(|_| unreachable!("the histograms have equal bounds"));
+            .unwrap_or_else(|_| unreachable!("all latency histograms should have the same bounds"));
         errors.add(tally.errors.clone());
         operations += tally.operations;
     }

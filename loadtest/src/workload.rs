@@ -1,6 +1,6 @@
 //! The workloads of a run, and how thoroughly their responses are checked.
 
-/// Request that is repeated in a run.
+/// The type of request that a load test sends repeatedly.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum, serde::Serialize, serde::Deserialize)]
 #[serde(rename_all = "kebab-case")]
 pub enum Workload {
@@ -10,7 +10,7 @@ pub enum Workload {
     Read,
     /// Publish over gRPC; acknowledged writes are verified over HTTP.
     GrpcWrite,
-    /// Query over gRPC.
+    /// Query configs over gRPC.
     GrpcRead,
     /// Send health checks over gRPC, as an idle client does.
     GrpcBeat,

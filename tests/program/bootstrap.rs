@@ -18,7 +18,7 @@ fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
     let members = grpc.map(|port| format!("127.0.0.1:{port}"));
     for (place, (http, address)) in http.iter().zip(&members).enumerate() {
         let dir = dir.join(format!("node-{place}"));
-        fs::create_dir(&dir).expect("a folder");
+        fs::create_dir(&dir).expect("a directory");
         let settings = [
             "RNACOS_SDK_HOST=127.0.0.1".to_owned(),
             "RNACOS_HTTP_CONSOLE_PORT=0".to_owned(),
@@ -36,8 +36,8 @@ fn write_node_settings(dir: &Path, more: &str) -> [u16; 3] {
 }
 
 #[test]
-fn listed_nodes_bootstrap_cluster_with_tls() {
-    let dir = TempDir::new().expect("a folder");
+fn static_peer_list_bootstraps_cluster_with_tls() {
+    let dir = TempDir::new().expect("a directory");
     let fixtures = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/fixtures/tls");
     let more = format!(
         "RNACOS_PEER_TLS=require\nRNACOS_CLUSTER_TOKEN=correct-horse-battery\n\
@@ -55,8 +55,8 @@ fn listed_nodes_bootstrap_cluster_with_tls() {
 }
 
 #[test]
-fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
-    let dir = TempDir::new().expect("a folder");
+fn static_peer_list_bootstraps_one_cluster_and_wiped_node_rejoins() {
+    let dir = TempDir::new().expect("a directory");
     let http = write_node_settings(dir.path(), "");
     let place = |number: usize| dir.path().join(format!("node-{number}"));
     let start = |number: usize| Node::start(&place(number), "env", http[number]);
@@ -128,7 +128,7 @@ fn listed_nodes_bootstrap_one_cluster_and_wiped_node_rejoins() {
 /// address is spelled in two ways.
 #[test]
 fn nodes_joining_first_node_form_cluster_on_ipv6() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let ports = [(); 3].map(|()| (ports::free(), ports::free()));
     let program = |id: usize, (http, grpc): (u16, u16), join: u16| {
         let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));

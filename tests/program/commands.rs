@@ -128,7 +128,7 @@ fn backup_during_writes_is_consistent() {
 
 #[test]
 fn backup_corruption_is_detected_at_any_offset() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let path = dir.path().join("damaged.backup");
     let whole = fs::read(EARLIER_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
@@ -159,9 +159,9 @@ fn old_backup_is_restored_without_overwriting_data() {
     fs::remove_dir_all(dir.join("db")).expect("it is there");
 
     // Leftovers of a killed restore. A node does not start with them, and the next restore starts over.
-    fs::create_dir(dir.join("db")).expect("a folder");
+    fs::create_dir(dir.join("db")).expect("a directory");
     fs::write(dir.join("db/restoring"), "").expect("a file");
-    fs::create_dir(dir.join("db/wal")).expect("a folder");
+    fs::create_dir(dir.join("db/wal")).expect("a directory");
     let reported = run_expecting_failure(dir, &[]);
     assert!(reported.contains("run `rnacos restore` again"), "{reported}");
     run(dir, &["restore", EARLIER_BACKUP]);
@@ -241,7 +241,7 @@ fn concurrent_edits_lose_no_changes() {
         .expect("a path")
         .trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
-    fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
+    fs::remove_dir_all(Path::new(kept).parent().expect("a directory")).expect("it is there");
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), text(5, 1));
     node.stop();
 }
@@ -251,8 +251,8 @@ fn push_publishes_only_changed_configs() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let file = |number: u32| dir.join(format!("tree/app/c{number}.yaml"));
-    fs::create_dir_all(dir.join("tree/app")).expect("a folder");
-    fs::create_dir_all(dir.join("tree/.git")).expect("a folder");
+    fs::create_dir_all(dir.join("tree/app")).expect("a directory");
+    fs::create_dir_all(dir.join("tree/.git")).expect("a directory");
     fs::write(dir.join("tree/.git/HEAD"), "not a config").expect("a file");
     for number in 0..200 {
         fs::write(file(number), format!("n: {number}\n")).expect("a file");
@@ -276,7 +276,7 @@ fn push_publishes_only_changed_configs() {
 }
 
 #[test]
-fn release_is_promoted_and_machine_taken_offline() {
+fn cli_promotes_release_and_takes_host_offline() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     // Auditing starts once the new cluster has raised its feature level.
@@ -324,7 +324,7 @@ fn release_is_promoted_and_machine_taken_offline() {
             &["service", "register", "shop", address, "--metadata", "zone=a"],
         );
     }
-    // Another machine whose address has the same prefix.
+    // Register an instance on another host whose IP address has the same prefix.
     run(dir, &["service", "register", "cart", "10.0.0.12:80"]);
     assert!(run(dir, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(dir, &["machine", "get", "10.0.0.1"]).contains("offline"));
@@ -388,7 +388,7 @@ fn history_lists_published_versions_with_messages() {
 /// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
 fn healthy_node_accepts_first_administrator_login() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, _) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir, &["health", "--wait", "30"]);
@@ -401,7 +401,7 @@ fn healthy_node_accepts_first_administrator_login() {
 /// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
 fn watch_continues_after_restart() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     fs::write(dir.join("text"), "a: 0").expect("a file");
     let (node, http) = start_node_with_grpc(
@@ -451,12 +451,12 @@ fn publish_waits_for_listeners() {
         });
         fs::write(dir.join("a"), "a: 2").expect("a file");
         run(dir, &["config", "put", "a.yaml", "a"]);
-        assert!(listener.join().expect("an answer").contains("a.yaml"));
+        assert!(listener.join().expect("a response").contains("a.yaml"));
     });
     node.stop();
 }
 
-/// Runs a command that exits after one change, and repeats the change until it does.
+/// Runs a watch command that exits after one notification, and repeats the change until it exits.
 fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(dir, arguments));
@@ -472,7 +472,7 @@ fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl F
 
 #[test]
 fn watch_prints_changes() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, _) = start_node_with_grpc(dir, "");
     node.wait_until_ready();
@@ -518,7 +518,7 @@ async fn cli_falls_back_to_api_v1() {
             .publish(key, new("a: 1", Condition::Absent))
             .await
             .expect("it is published");
-        let found = client.config(key).await.expect("an answer").expect("a config");
+        let found = client.config(key).await.expect("a response").expect("a config");
         assert_eq!(
             (found.content.as_str(), found.attributes.kind.as_str()),
             ("a: 1", "yaml")

@@ -83,7 +83,7 @@ fn parse(recorded: &str) -> BTreeMap<&str, &str> {
         .collect()
 }
 
-/// Whether an observation has the exit code and all fields of an earlier one.
+/// Whether a command's result has the exit code and all output fields of the recorded result.
 fn is_compatible_result(now: &str, before: &str) -> bool {
     let words = |text| BTreeSet::from_iter(str::split(text, ' '));
     now == before || (before.contains(" json") && words(before).is_subset(&words(now)))

@@ -19,7 +19,7 @@ struct Project(TempDir);
 
 impl Project {
     fn new() -> Project {
-        let project = Project(TempDir::new().expect("a folder"));
+        let project = Project(TempDir::new().expect("a directory"));
         project.write("configs/DEFAULT_GROUP/app.yaml", "port: 80\n");
         project.write("tmp/rnacos-dev-other/FORMAT", "not made by this run");
         project
@@ -27,7 +27,7 @@ impl Project {
 
     fn write(&self, file: &str, text: &str) {
         let path = self.0.path().join(file);
-        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, text).expect("a file");
     }
 
@@ -57,7 +57,7 @@ impl Project {
 }
 
 fn list_file_names(dir: &Path) -> Vec<String> {
-    let entries = fs::read_dir(dir).expect("a folder");
+    let entries = fs::read_dir(dir).expect("a directory");
     let names = entries.map(|entry| entry.expect("an entry").file_name().into_string());
     names.map(|name| name.expect("a text")).collect()
 }
@@ -99,7 +99,7 @@ fn serves_directories_on_loopback_until_stdin_closes() {
     let project = Project::new();
     project.write("a=b/shop/db.properties", "user=shop");
     project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
-    fs::create_dir(project.0.path().join("none")).expect("a folder");
+    fs::create_dir(project.0.path().join("none")).expect("a directory");
     let loads = "--load configs --load test=a=b --load ./a=b --load empty=none";
     let mut command = project.rnacos_command(&format!("dev {loads} --free-ports --json"));
     command

@@ -29,7 +29,7 @@ const SOURCE_NAMESPACE: &str = "source";
 struct ResultTable {
     cells: Vec<(StoredKind, &'static str, String)>,
     mismatches: Vec<String>,
-    /// The output of the copy commands.
+    /// The output of the CLI commands that copy data.
     reports: String,
 }
 
@@ -112,7 +112,7 @@ async fn newest_audit_rows(site: &SampleServer) -> Vec<(u64, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_kind_requires_permission_and_is_audited() {
+async fn each_object_type_requires_permission_and_is_audited() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
     let stranger = create_user(&site.server, &site.admin, "stranger", "other:*:*", "rw").await;
     let member = create_user(&site.server, &site.admin, "member", "source:*:*", "rw").await;
@@ -128,7 +128,7 @@ async fn each_kind_requires_permission_and_is_audited() {
             Some("authorization failed"),
         );
         if kind == StoredKind::ApprovalRule {
-            // This sample would replace the first rule, which requires an approval.
+            // Skip this object: writing it would replace the existing approval rule, which itself needs approval.
             continue;
         }
         let newest = newest_audit_rows(&site).await[0].0;
@@ -164,7 +164,7 @@ async fn each_kind_requires_permission_and_is_audited() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn approval_rules_apply_to_covered_kinds() {
+async fn approval_rules_apply_to_declared_object_types() {
     let mut table = ResultTable::default();
     for (is_named, [on_write, on_removal]) in [
         (
@@ -267,7 +267,7 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
         let Some(remove) = sample(thing.kind).remove else {
             continue;
         };
-        // An approval rule protects the namespace of the samples.
+        // An approval rule protects the namespace of the sample objects.
         let namespace = if thing.kind == StoredKind::Namespace {
             "spare"
         } else {
@@ -288,9 +288,9 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_contain_declared_kinds() {
+async fn backups_contain_declared_object_types() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     for (way, flag, has_users, has_secrets) in [
         ("backup", "", true, true),
         ("backup --without-secrets", " --without-secrets", true, false),
@@ -337,7 +337,7 @@ async fn backups_contain_declared_kinds() {
     site.server.close().await;
 }
 
-/// Records what a copy command did with each kind. `report` is the command's complete output.
+/// Records what a copy command did with each type of stored object. `report` is the command's complete output.
 async fn record_copy_results(
     table: &mut ResultTable,
     copier: CopyOperation,
@@ -384,9 +384,9 @@ async fn record_copy_results(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copy_commands_copy_or_report_each_kind() {
+async fn each_object_type_is_copied_or_reported_as_skipped() {
     let (source, mut table) = (server_with_samples().await, ResultTable::default());
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let (zip, data) = (dir.path().join("a.zip"), dir.path().join("a.data"));
     let (zip, data) = (zip.display(), data.display());
     for (copier, way, export, import) in [

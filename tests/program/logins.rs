@@ -115,8 +115,8 @@ fn run(dir: &Path, arguments: &[&str], input: &str) -> String {
 }
 
 #[test]
-fn password_change_revokes_logins_unless_kept() {
-    let dir = TempDir::new().expect("a folder");
+fn password_change_revokes_sessions_by_default() {
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let http = write_settings(dir);
     let node = start(dir, http);
@@ -179,7 +179,7 @@ fn password_change_revokes_logins_unless_kept() {
 
 #[test]
 fn running_applications_stay_logged_in_after_restore() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let http = write_settings(dir);
     let node = start(dir, http);
@@ -238,7 +238,7 @@ fn running_applications_stay_logged_in_after_restore() {
 
 #[test]
 fn restore_without_secret_explains_next_steps_for_applications() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     write_settings(dir);
     let reported = run(dir, &["restore", BACKUP_WITHOUT_SECRET], "");

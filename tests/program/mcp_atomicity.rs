@@ -52,7 +52,7 @@ fn count_configs(node: &Node, group: &str) -> u64 {
 
 #[test]
 fn mcp_releases_are_atomic_across_kills() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let mut known = 0;
     for round in 0..ROUNDS {
         let node = Node::start_fresh(dir.path());

@@ -13,7 +13,7 @@ use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 struct Node {
     process: Child,
     log: NamedTempFile,
-    /// The log up to the line that was last waited for.
+    /// Log output read so far.
     seen: String,
     http: SocketAddr,
     _dir: tempfile::TempDir,
@@ -21,7 +21,7 @@ struct Node {
 
 impl Node {
     fn start(settings: &[(&str, &str)]) -> Node {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let log = NamedTempFile::new().expect("a log");
         let process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
             .args(["--http-port", "0", "--sdk-host", "127.0.0.1", "--data-dir"])
@@ -74,7 +74,7 @@ impl Node {
         let request = format!("{method} /nacos{target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).expect("a request");
         let mut response = String::new();
-        socket.read_to_string(&mut response).expect("an answer");
+        socket.read_to_string(&mut response).expect("a response");
         response
     }
 
@@ -95,7 +95,7 @@ impl Drop for Node {
 
 #[test]
 fn logged_console_url_is_browsable() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", CertificateSpec::default());
     let mut secured = files.settings().to_vec();

@@ -87,7 +87,7 @@ impl ProposalFixture {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn script_does_not_publish_replaced_content() {
+async fn non_interactive_publish_rejects_revised_proposal() {
     let site = ProposalFixture::open().await;
     let id = site
         .save_proposal(&site.rita, None, json!({"content": "seen"}))
@@ -149,7 +149,7 @@ async fn script_publishes_unchanged_own_or_approved_proposal() {
 /// Uses `script` from util-linux to run the command in a pseudo-terminal.
 #[cfg(target_os = "linux")]
 #[tokio::test(flavor = "multi_thread")]
-async fn terminal_shows_proposal_and_prompts() {
+async fn interactive_publish_shows_proposal_and_asks_for_confirmation() {
     use std::io::Write as _;
 
     let site = ProposalFixture::open().await;

@@ -167,7 +167,7 @@ const CORRECTED_ROUTE_STATUSES: [(&str, &str, u64); 0] = [];
 
 /// Requests each route without parameters on an otherwise empty server, and compares the status.
 fn assert_route_statuses(surface: &Value) {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
     node.wait_until_ready();
     // A new cluster has no users until it has reached the feature level that they need.

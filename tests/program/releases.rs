@@ -7,7 +7,7 @@ use serde_json::Value;
 use support::accounts::{post, server_with_auth, token};
 use support::test_server::TestServer;
 
-/// The administrator, who also has the emergency role, working in a directory with files.
+/// Runs CLI commands in a working directory, as an administrator who may also bypass approvals.
 struct Operator<'a> {
     server: &'a TestServer,
     token: &'a str,
@@ -42,7 +42,7 @@ impl Operator<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_supports_every_publish_mode() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
     let token = token(&server, "nacos").await;
     post(
         &server,
@@ -112,7 +112,7 @@ async fn every_command_supports_every_publish_mode() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn promotion_is_one_release_including_prompts() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
     let token = token(&server, "nacos").await;
     let me = Operator {
         server: &server,

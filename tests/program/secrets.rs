@@ -16,7 +16,7 @@ const WEBHOOK_SECRET: &str = "whsec_c2VjcmV0LW9mLXRoZS13ZWJob29rLTEyMzQ1Njc4";
 
 /// Starts a node that requires authentication, with its log in the file `log`.
 fn start() -> (TempDir, Node) {
-    let (dir, http) = (TempDir::new().expect("a folder"), ports::free());
+    let (dir, http) = (TempDir::new().expect("a directory"), ports::free());
     let settings = format!(
         "RNACOS_SDK_HOST=127.0.0.1\nRNACOS_HTTP_PORT={http}\nRNACOS_GRPC_PORT=0\nRNACOS_HTTP_CONSOLE_PORT=0\n\
          RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
@@ -60,7 +60,7 @@ fn read_file_as_string(file: &Path) -> String {
 }
 
 #[test]
-fn second_site_leaks_no_secret() {
+fn replica_cluster_leaks_no_secret() {
     let ((_main_folder, main), (dir, second)) = (start(), start());
     let dir = dir.path();
     let published = main.send_request(

@@ -13,10 +13,10 @@ use support::process::{Node, output, unpack, wait_for_port};
 
 const RELEASE: &str = "3f045f5";
 
-/// Token of the recorded clusters.
+/// Cluster token of the data directory fixtures from earlier releases.
 const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
-/// The program with the settings of the recorded node, other ports and a changed environment.
+/// Builds the server command with the fixture node's settings, new ports and extra environment variables.
 pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     let [http, grpc] = [ports::free(), ports::free()];
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
@@ -84,7 +84,7 @@ fn data_next_to_quoted_directory_stays_in_use() {
     let unpacked = unpack(RELEASE);
     let dir = unpacked.path().join("one");
     let other = dir.join("\"db1\"");
-    fs::create_dir(&other).expect("a folder");
+    fs::create_dir(&other).expect("a directory");
     fs::copy(dir.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
     let node = start(&dir, &[("RNACOS_DATA_DIR", "\"db1\"")]);
     assert_data_intact(&node, &dir);
@@ -178,7 +178,7 @@ fn password_stored_with_quotes_keeps_quotes() {
 }
 
 #[test]
-fn nacos_auth_variables_stop_only_new_clusters() {
+fn nacos_auth_variables_block_startup_only_for_new_clusters() {
     let unpacked = unpack(RELEASE);
     let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos

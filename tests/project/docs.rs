@@ -14,7 +14,7 @@ use std::path::Path;
 
 const ALERTS: &str = "docs/reference/alerts.md";
 
-/// Page, marker, and the text that must be between `<!-- mark:begin -->` and `<!-- mark:end -->`.
+/// Returns each generated table: its page, the name in its `<!-- NAME:begin -->` marker, and its expected text.
 fn generated_tables() -> [(&'static str, &'static str, String); 10] {
     let (settings, commands) = ("docs/reference/settings.md", "docs/reference/commands.md");
     [

@@ -1,4 +1,4 @@
-//! Rules of the project, and documents that must agree with the code.
+//! Checks the project's coding conventions, and that the documentation matches the code.
 
 mod chart;
 mod docs;

@@ -43,7 +43,7 @@ const SUITES: &[(&str, &str)] = &[
     ),
 ];
 
-/// A recorded request to which this server gives the same response.
+/// A request and response recorded from Nacos that rnacos reproduces.
 struct Exchange {
     method: String,
     path: String,
@@ -69,7 +69,7 @@ fn recorded_exchanges() -> Vec<Exchange> {
             all.push(Exchange {
                 method: case["method"].as_str().unwrap_or("GET").to_owned(),
                 path: case["path"].as_str().expect("a path").to_owned(),
-                // The token is described once for all routes.
+                // The `accessToken` parameter is described once for all routes.
                 names: names.filter(|name| name != "accessToken").collect(),
                 status,
                 media: response["ctype"].as_str().unwrap_or_default().to_owned(),

@@ -84,9 +84,9 @@ const BANNED_PATTERNS: &[(&str, &[&str], &str)] = &[
 
 /// Existing functions with more than 70 lines. Add one only with a reason.
 const LONG_FUNCTIONS: &[&str] = &[
-    // A single struct literal that connects the parts of the loop.
+    // A single struct literal that connects the components of the Raft event loop.
     "crates/engine/src/consensus/node.rs: start",
-    // A single struct literal with the initial state of the core.
+    // A single struct literal with the initial state of the Raft node.
     "raft/src/node.rs: new",
     // Dispatch functions: one match arm with a single call for each command or query.
     "crates/cli/src/config.rs: run",
@@ -137,7 +137,7 @@ fn modules_depend_only_on_lower_layers() {
 fn every_test_file_belongs_to_test_binary() {
     let mut lost = Vec::new();
     for file in rust_files("tests") {
-        let dir = file.parent().expect("a folder");
+        let dir = file.parent().expect("a directory");
         let name = file.file_stem().expect("a name").to_string_lossy();
         if file.starts_with("tests/suites") || ["main", "lib"].contains(&&*name) {
             continue;

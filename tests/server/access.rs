@@ -52,7 +52,7 @@ async fn permissions_control_access() {
         .await;
     assert_eq!(elsewhere.status, 403);
 
-    // The history contains the author.
+    // The config history records the user who published.
     let writer = create_user(&server, &admin, "writer", "dev:g:config/a", "rw").await;
     assert_eq!(
         post(&server, configs, &format!("{config}&content=3"), &writer)
@@ -80,7 +80,7 @@ async fn permissions_control_access() {
     let reported = post(&server, listener, &both, &writer).await;
     assert_eq!((reported.status, reported.body.trim()), (200, "a%02g%02dev%01"));
 
-    // If a request gives two namespaces, the check and the handler must not use different ones.
+    // If a request gives two namespaces, the permission check and the handler must not use different ones.
     for sly in [
         "/nacos/v1/ns/instance/list?serviceName=s&tenant=dev&namespaceId=secret",
         "/nacos/v1/ns/instance/list?serviceName=s&namespaceId=secret&namespaceId=dev",
@@ -458,7 +458,7 @@ async fn user_permissions_and_logins_are_reported() {
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
         let response = server.get(&path).await;
-        serde_json::from_str::<Value>(&response.body).expect("an answer")["data"].clone()
+        serde_json::from_str::<Value>(&response.body).expect("a response")["data"].clone()
     };
     let about = "type=config&namespaceId=dev&groupName=g&name=a";
     let reader = ask(&format!("effective?username=reader&{about}&")).await;
@@ -494,7 +494,7 @@ async fn user_permissions_and_logins_are_reported() {
 async fn cluster_with_users_requires_token_to_join() {
     let server = server_with_auth().await;
     let address = server.grpc_address().to_string();
-    let directory = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().join("deep").join("db");
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &*dir.display().to_string()),
@@ -512,7 +512,7 @@ async fn cluster_with_users_requires_token_to_join() {
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt as _;
-        let mode = std::fs::metadata(&dir).expect("a folder").permissions().mode();
+        let mode = std::fs::metadata(&dir).expect("a directory").permissions().mode();
         assert_eq!(mode & 0o777, 0o700, "nobody else reads the data");
     }
     server.close().await;
@@ -586,7 +586,7 @@ async fn audit_log_records_who_changed_what() {
 async fn users_are_managed_by_local_commands() {
     use domain::access::PasswordHash;
     use engine::local_command::{LocalCommand, LocalResponse as Came};
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
     let before = token(&server, "nacos").await;
     let ask = async |errand: LocalCommand| {

@@ -1,5 +1,5 @@
-//! Routes that take the address of an instance or a client accept every notation of it. URLs that the server generates
-//! keep the path prefix of a reverse proxy.
+//! Routes that take the address of an instance or a client accept every equivalent IP notation. URLs that the
+//! server generates keep the path prefix of a reverse proxy.
 
 use serde_json::Value;
 use support::test_server::TestServer;

@@ -54,7 +54,7 @@ fn tool_spec(count: usize) -> Value {
     json!({"tools": tools.collect::<Vec<_>>(), "toolsMeta": {}})
 }
 
-/// Releases a version over gRPC, with the service in which its instances register.
+/// Releases an MCP server version over gRPC, referring to the service in which its endpoints register.
 async fn release_mcp_server(client: &mut Client, version: &str, tools: &Value) -> Value {
     let body = json!({
         "namespaceId": "public", "mcpName": "weather", "serverSpecification": mcp_server_spec(version),
@@ -81,7 +81,7 @@ async fn query_mcp(client: &mut Client) -> Value {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn mcp_server_with_200_tools_is_one_entry_and_endpoints_end_with_connection() {
+async fn large_mcp_release_is_one_log_entry_and_endpoints_are_ephemeral() {
     let server = TestServer::open(&[]).await;
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let before = server.applied_index();
@@ -441,7 +441,7 @@ async fn ai_registry_enforces_permissions() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_survives_restart() {
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
     wait_until("the level for the registry", async || {
         let created = encode_form(&[("promptKey", "p"), ("version", "1.0.0"), ("template", "t")]);
@@ -649,7 +649,7 @@ async fn endpoint_can_deregister_after_latest_version_changes() {
     test_server.close().await;
 }
 
-/// A router reads an MCP server, changes its tools and sends everything back.
+/// An MCP router reads an MCP server, changes its tools and sends everything back.
 #[tokio::test(flavor = "multi_thread")]
 async fn mcp_server_round_trips_unchanged() {
     let test_server = TestServer::open(&[]).await;

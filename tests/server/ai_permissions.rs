@@ -163,7 +163,7 @@ async fn release_requires_permission_for_each_referenced_service() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn stored_reference_is_not_followed_without_permission() {
+async fn stored_service_reference_is_not_resolved_without_permission() {
     let site = PermissionFixture::open("public:*:ai/*").await;
     let id: Value = serde_json::from_str(&assert_ok(
         &site

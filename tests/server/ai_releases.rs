@@ -58,7 +58,7 @@ impl AiClient<'_> {
         self.send(verb, path, &[&fields, more].concat()).await
     }
 
-    /// Returns the endpoint addresses that are registered for a version.
+    /// Returns the endpoint addresses that are registered for an MCP server version.
     async fn addresses(self, version: &str) -> Vec<String> {
         let service = format!("mcp-endpoints@@pay::{version}");
         let response = self
@@ -154,7 +154,7 @@ async fn direct_endpoint_changes_only_on_commit() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_can_propose_prompt_and_agent() {
+async fn read_only_user_can_propose_prompt_and_agent() {
     let server = server_with_auth().await;
     let token = token(&server, "nacos").await;
     let admin = AiClient {

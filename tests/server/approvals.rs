@@ -265,7 +265,7 @@ async fn send_ok(server: &TestServer, header: &str, way: WritePath) -> Value {
     let response = send(server, header, &way).await;
     assert_eq!(response.status, 200, "{} {}: {response:?}", way.method, way.route);
     let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
-    // The old API returns `true`.
+    // API v1 returns `true`.
     body.get_mut("data").map(Value::take).unwrap_or_default()
 }
 
@@ -390,13 +390,13 @@ async fn run_config_command(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_emergency_bypasses_approval_rule() {
+async fn only_emergency_override_bypasses_approval_rule() {
     let directory = MockDirectory::start_with_entries(&[
         ldap_account("lin", "hers", "shop"),
         ldap_account("night", "dark", "ops"),
     ])
     .await;
-    let folder = tempfile::tempdir().expect("a folder");
+    let folder = tempfile::tempdir().expect("a directory");
     let dir = folder.path().display().to_string();
     let settings = [
         ("RNACOS_DATA_DIR", dir.as_str()),
@@ -595,7 +595,7 @@ async fn record_cli_results(
 }
 
 #[test]
-fn every_config_route_is_covered() {
+fn every_config_route_has_approval_test() {
     let permissions = include_str!("../fixtures/rights.txt");
     let all = permissions.lines().filter_map(|line| {
         let mut words = line.split_whitespace();

@@ -30,11 +30,11 @@ const FORM_CONTENT_TYPE: &str = "application/x-www-form-urlencoded";
 /// Error formats, by API version.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ErrorFormat {
-    /// Text, usually `caused: …;`.
+    /// A plain-text error, usually `caused: …;`.
     Text,
-    /// `{"code","message","data"}`.
+    /// A JSON error with `code`, `message` and `data`.
     Coded,
-    /// Text with the standard meaning of HTTP status codes.
+    /// A plain-text error with a conventional HTTP status code.
     Plain,
 }
 

@@ -6,7 +6,7 @@ use support::grpc_node::Client;
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
-/// Returns the only cluster member, as the console gets it.
+/// Returns the status of the single cluster member from the console API.
 async fn only_member_status(server: &TestServer) -> Value {
     let response = server.get("/nacos/v3/console/rnacos/members").await;
     let mut response: Value = serde_json::from_str(&response.body).expect("JSON");
@@ -27,7 +27,7 @@ async fn start_server(setting: (&str, &str)) -> TestServer {
 }
 
 #[tokio::test]
-async fn quotas_scale_with_memory_and_shrink_with_configs() {
+async fn quotas_scale_with_memory_and_shrink_as_configs_are_added() {
     let server = start_server(("RNACOS_MEMORY", "10496MiB")).await;
     let (_, before) = quota_usage(&server, "listeners").await;
     assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");

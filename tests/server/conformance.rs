@@ -40,7 +40,7 @@ macro_rules! suite {
     };
 }
 
-/// Minimum percentages of the scored cases whose responses must match Nacos.
+/// Minimum percentages of the compared requests whose responses must match Nacos.
 const LENIENT_MATCH_PERCENT_MIN: usize = 97;
 const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
@@ -110,7 +110,7 @@ struct Node {
 
 impl Node {
     async fn start(settings: &[(&str, &str)]) -> Node {
-        let directory = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let dir = directory.path().display().to_string();
         let all: Vec<_> = SETTINGS
             .iter()

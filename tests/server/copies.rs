@@ -65,7 +65,7 @@ struct CopyFixture {
 impl CopyFixture {
     /// A server at the newest feature level, with the namespaces `from` and `to`.
     async fn open() -> CopyFixture {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let settings = [
             ("RNACOS_DATA_DIR", dir.path().to_str().expect("a path")),
             ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -99,7 +99,7 @@ impl CopyFixture {
             .expect("a connection");
         tokio::spawn(connection);
         let what = request.uri().to_string();
-        let response = sender.send_request(request).await.expect("an answer");
+        let response = sender.send_request(request).await.expect("a response");
         let status = response.status();
         let body = response.into_body().collect().await.expect("a body").to_bytes();
         assert_eq!(status, 200, "{what}: {}", body_to_string(&body));

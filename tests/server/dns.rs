@@ -47,7 +47,7 @@ impl DnsPort {
             let mut buffer = [0; 512];
             let answer = tokio::time::timeout(Duration::from_secs(1), socket.recv(&mut buffer));
             let length = answer.await.ok()?.expect("received");
-            Some(Message::from_vec(&buffer[..length]).expect("an answer"))
+            Some(Message::from_vec(&buffer[..length]).expect("a response"))
         })
         .await
     }
@@ -91,8 +91,8 @@ async fn next_response(stream: &mut TcpStream) -> Option<Message> {
     let mut bytes = vec![0; usize::from(length)];
     with_timeout("its end", stream.read_exact(&mut bytes))
         .await
-        .expect("a whole answer");
-    Some(Message::from_vec(&bytes).expect("an answer"))
+        .expect("a complete response");
+    Some(Message::from_vec(&bytes).expect("a response"))
 }
 
 fn addresses(answer: &Message) -> String {
@@ -176,7 +176,7 @@ async fn dns_responses_track_registry() {
 
 #[tokio::test]
 async fn only_listed_namespaces_are_served_with_auth() {
-    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a folder")), DnsPort::free());
+    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a directory")), DnsPort::free());
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
     wait_until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
@@ -212,7 +212,7 @@ async fn only_listed_namespaces_are_served_with_auth() {
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (dir, port) = (tempfile::tempdir().expect("a folder"), DnsPort::free());
+    let (dir, port) = (tempfile::tempdir().expect("a directory"), DnsPort::free());
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -250,7 +250,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
             .await
             .expect("sent");
         assert_eq!(
-            addresses(&next_response(&mut stream).await.expect("an answer")),
+            addresses(&next_response(&mut stream).await.expect("a response")),
             "1.2.3.4"
         );
         open.push(stream);
@@ -261,7 +261,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
 }
 
 #[tokio::test]
-async fn resolver_gets_all_responses_under_pressure() {
+async fn resolver_gets_all_responses_under_overload() {
     const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
     let port = DnsPort::free();
     let server = TestServer::open(&[port.setting()]).await;

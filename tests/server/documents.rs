@@ -13,7 +13,7 @@ use tokio::task::JoinSet;
 
 const CONSOLE_AUTH_DISABLED: (&str, &str) = ("RNACOS_ENABLE_CONSOLE_AUTH", "false");
 const WEBHOOKS_PATH: &str = "/nacos/v3/console/rnacos/webhooks";
-/// A disabled webhook, so nothing is sent.
+/// Parameters of a disabled webhook, so that the test sends no notifications.
 const DISABLED_WEBHOOK_PARAMS: &str = "url=http://receiver.invalid/&on=false";
 const QUOTA_PATH: &str = "/nacos/v3/admin/cs/capacity?namespaceId=public";
 
@@ -117,8 +117,8 @@ async fn webhooks_use_english_at_feature_level_3() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unreadable_value_is_error_until_replaced() {
-    let directory = Arc::new(tempfile::tempdir().expect("a folder"));
+async fn corrupt_stored_setting_is_error_until_replaced() {
+    let directory = Arc::new(tempfile::tempdir().expect("a directory"));
     let dir = directory.path().display().to_string();
     let settings = [
         CONSOLE_AUTH_DISABLED,

@@ -31,7 +31,7 @@ async fn read_feature_level(http: SocketAddr) -> u32 {
     let mut page = String::new();
     with_timeout("an answer", socket.read_to_string(&mut page))
         .await
-        .expect("an answer");
+        .expect("a response");
     let line = page
         .lines()
         .find_map(|line| line.strip_prefix("rnacos_feature_level "));

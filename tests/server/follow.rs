@@ -1,4 +1,4 @@
-//! Servers that sync with another registry: a mock Nacos from which applications migrate, or another site.
+//! Servers that sync with another registry: a mock Nacos from which applications migrate, or another rnacos cluster.
 
 mod nacos;
 mod sites;
@@ -84,7 +84,7 @@ async fn wait_for_config_sync_pass(server: &TestServer, nacos: &MockNacos, mark:
     .await;
 }
 
-/// Waits for one more service sync pass, in the same way.
+/// Waits for one more service sync pass, by registering a marker instance and waiting until it is mirrored.
 async fn wait_for_service_sync_pass(server: &TestServer, nacos: &MockNacos, mark: u16) {
     let service = format!("mark{mark}");
     nacos.connect(&service, "10.0.0.9", mark);
@@ -343,7 +343,7 @@ async fn persistent_instances_can_be_changed_on_both_sides() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn operator_confirms_mass_removal_and_can_narrow_sync() {
+async fn mass_removal_needs_confirmation_and_sync_scope_can_shrink() {
     let nacos = MockNacos::start();
     for port in 1..=4 {
         nacos.connect("shop", "10.0.0.1", port);

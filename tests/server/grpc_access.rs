@@ -86,8 +86,8 @@ fn message_type_name<M: proto::nacos::Message>(_: &M) -> &'static str {
     M::TYPE
 }
 
-/// The table is stored in a file, so that changes show up in review. `REWRITE=1 cargo test --test server grpc_access`
-/// updates the file.
+/// The permission matrix is stored in a file, so that changes show up in review. `REWRITE=1 cargo test --test
+/// server grpc_access` updates the file.
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
     let server = server_with_auth().await;
@@ -251,7 +251,7 @@ async fn revoking_permission_ends_only_affected_watches() {
 
 /// At feature level 1 there are no users yet. Clients try another node, and keep their cached configs.
 #[tokio::test(flavor = "multi_thread")]
-async fn node_without_users_rejects_like_starting_node() {
+async fn node_without_user_support_responds_as_not_ready() {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", support::accounts::PASSWORD),

@@ -293,7 +293,7 @@ async fn concurrent_create_if_absent_has_one_winner() {
 }
 
 #[tokio::test]
-async fn listen_returns_changed_keys_as_client_spelled_them() {
+async fn listen_echoes_changed_keys_verbatim() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("same", "1").await;

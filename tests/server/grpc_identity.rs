@@ -190,7 +190,7 @@ async fn expect_config_and_service_pushes(app: &mut SdkClient) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unauthenticated_requests_end_no_watches() {
+async fn unauthenticated_requests_do_not_cancel_watches() {
     let server = server_with_auth().await;
     let admin = token(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
@@ -246,7 +246,7 @@ async fn enabling_auth_ends_only_anonymous_watches() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn password_change_revokes_older_logins_unless_kept() {
+async fn password_change_revokes_older_sessions_by_default() {
     let server = server_with_auth().await;
     let admin = token(&server, "nacos").await;
     let _provider = register(&server, &admin).await;
@@ -278,7 +278,7 @@ async fn password_change_revokes_older_logins_unless_kept() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn forbidden_config_blocks_no_other_and_is_pushed_once_allowed() {
+async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     let server = server_with_auth().await;
     let admin = token(&server, "nacos").await;
     for name in ["a", "b"] {

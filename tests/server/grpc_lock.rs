@@ -116,7 +116,7 @@ async fn lock_holder_has_priority_and_waiter_is_notified() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn leases_expire_and_plain_locks_end_with_connection() {
+async fn locks_are_released_on_lease_expiry_or_disconnect() {
     let node = Node::start().await;
     let mut stays = node.client().await;
     let plain = |what, lease| lock_request(what, "NACOS_LOCK", None, (lease, -1));

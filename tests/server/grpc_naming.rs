@@ -226,7 +226,7 @@ async fn pushes_use_sdk_format_and_increasing_timestamps() {
     last = push["serviceInfo"]["lastRefTime"]
         .take()
         .as_i64()
-        .expect("a stamp");
+        .expect("a timestamp");
     assert_eq!(
         push,
         json!({"requestId": null, "module": "naming", "headers": {}, "serviceInfo": {
@@ -487,8 +487,8 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
     node.stop().await;
 }
 
-/// This test uses real sockets, whose buffers hold a part of the list. `src/grpc/tests/pushing.rs` has the same test
-/// in virtual time.
+/// This test uses real sockets, whose buffers hold a part of the pushed instance list.
+/// `src/grpc/tests/pushing.rs` has the same test in virtual time.
 #[tokio::test]
 async fn slow_reader_gets_large_list_only_once() {
     const READ_STALL: std::time::Duration = std::time::Duration::from_secs(8);

@@ -106,7 +106,7 @@ async fn heartbeats_may_omit_cluster() {
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
     let gone = send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
     assert_eq!(gone.body, "ok");
-    // A heartbeat that was already in flight.
+    // Simulate a heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
     assert_eq!(beat(place).await, 20_404);
     assert!(hosts(&server, "serviceName=s").await.is_empty());
@@ -216,7 +216,7 @@ async fn disabled_instances_are_hidden_from_clients() {
 
 /// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
-async fn deregistration_may_omit_cluster_and_kind() {
+async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
     let server = start_server().await;
     let clusters = async |service: &str| {
         let hosts = hosts(&server, &format!("serviceName={service}")).await;
@@ -349,7 +349,7 @@ async fn v1_sdks_are_notified_over_udp() {
     server.close().await;
 }
 
-/// Operator switches take effect and can be reset.
+/// Naming switches (`/operator/switches`) take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_take_effect() {
     let server = start_server().await;
@@ -405,7 +405,7 @@ async fn switches_take_effect() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_lists_same_instances_after_restart() {
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
     for ip in ["10.0.0.1", "10.0.0.2"] {
         let registered = server

@@ -1,5 +1,5 @@
-//! Both ports accept TLS and plaintext. If configured, they require client certificates. Certificate expiry is reported
-//! in advance, and a renewed certificate is used without a restart.
+//! The HTTP and gRPC ports accept TLS and plaintext. If configured, they require client certificates.
+//! Certificate expiry is reported in advance, and a renewed certificate is used without a restart.
 
 use std::io;
 use std::net::SocketAddr;
@@ -79,7 +79,7 @@ async fn start_server(more: &[(&str, &str)]) -> TestServer {
 async fn one_port_serves_tls_and_plaintext() {
     let server = start_server(&[]).await;
     assert_eq!(
-        send_tls_request(&server, None).await.expect("an answer"),
+        send_tls_request(&server, None).await.expect("a response"),
         "HTTP/1.1 200 OK"
     );
     assert_eq!(server.get("/nacos/v1/console/health/liveness").await.status, 200);
@@ -97,7 +97,7 @@ async fn client_certificate_is_required_if_configured() {
     assert_eq!(
         send_tls_request(&server, Some("second"))
             .await
-            .expect("an answer"),
+            .expect("a response"),
         "HTTP/1.1 200 OK"
     );
     assert!(send_tls_request(&server, None).await.is_err(), "no certificate");
@@ -137,7 +137,7 @@ async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::E
 /// peers' TLS server name.
 #[tokio::test(flavor = "multi_thread")]
 async fn grpc_port_requires_client_certificate_for_any_server_name() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew_for_hosts("server", &["localhost", "rnacos"], CertificateSpec::default());
     let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
@@ -171,7 +171,7 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expiry_of_each_certificate_is_reported() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let (authority, files) = (
         CertificateAuthority::new("clients"),
         CertificateFiles::in_directory(dir.path(), "server"),
@@ -239,7 +239,7 @@ async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
         response.push(
             with_timeout("an answer", open.read_u8())
                 .await
-                .expect("an answer"),
+                .expect("a response"),
         );
     }
     assert!(response.starts_with(b"HTTP/1.1 200 OK"));
@@ -247,7 +247,7 @@ async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn renewed_certificate_applies_to_new_connections() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew("server", CertificateSpec::default());
     let old = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");

@@ -49,7 +49,7 @@ async fn import(server: &TestServer, form: &str) -> Value {
     wait_for_job(server).await
 }
 
-/// The items with this outcome.
+/// Returns the items that an import report lists with this outcome.
 fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = job["report"]["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
@@ -105,7 +105,7 @@ async fn console_imports_from_another_registry() {
     );
     assert_eq!(read_content(&server, shop).await.as_deref(), Some("size: 1"));
 
-    // Identical items are only counted. A local change stays, unless the sync base (the state at the last import) is
+    // Identical items are only counted. A local change stays, unless the last-synced state is
     // ignored.
     publish(&server, shop, "size: 9").await;
     let again = import(&server, &from).await;
@@ -180,7 +180,7 @@ async fn import_is_exclusive_and_cancellable() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_report_survives_restart() {
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
@@ -204,9 +204,9 @@ async fn import_report_survives_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn uploaded_transfer_file_is_imported() {
+async fn uploaded_r_nacos_export_file_is_imported() {
     let server = start_target_server().await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let samples = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/fixtures/migration/samples.tar.gz"
@@ -216,7 +216,7 @@ async fn uploaded_transfer_file_is_imported() {
         .arg(dir.path())
         .status();
     assert!(unpacked.expect("tar runs").success());
-    let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("a transfer file");
+    let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("an r-nacos export file");
     let upload = async |file: &[u8]| {
         let mut body =
             b"--x\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n".to_vec();

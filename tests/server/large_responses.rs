@@ -27,7 +27,7 @@ struct CompressionClient {
     _stream: SendStream<Bytes>,
 }
 
-/// The messages of a response or of the stream.
+/// Reads the gRPC messages of a unary response or of the push stream.
 struct MessageReader {
     body: RecvStream,
     decoder: FrameDecoder,
@@ -83,7 +83,7 @@ impl MessageReader {
     async fn from_response(response: h2::client::ResponseFuture) -> MessageReader {
         let (head, body) = with_timeout("headers", response)
             .await
-            .expect("an answer")
+            .expect("a response")
             .into_parts();
         MessageReader {
             body,

@@ -56,7 +56,7 @@ async fn log_in(server: &TestServer, user: &str, password: &str) -> HttpResponse
 pub(crate) async fn login_token(server: &TestServer, user: &str, password: &str) -> String {
     let response = log_in(server, user, password).await;
     assert_eq!(response.status, 200, "{response:?}");
-    let body: Value = serde_json::from_str(&response.body).expect("a welcome");
+    let body: Value = serde_json::from_str(&response.body).expect("a login response");
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
@@ -209,7 +209,7 @@ async fn local_user_is_authenticated_only_locally() {
         (&"ann".into(), Some(1))
     );
 
-    // An administrator links the two accounts.
+    // An administrator links the LDAP account to the local user.
     let link = put(
         &test_server,
         &format!("{USERS_PATH}/link"),
@@ -290,7 +290,7 @@ async fn unknown_and_locked_users_are_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn ldap_outage_locks_no_user_out() {
+async fn ldap_outage_does_not_lock_out_users() {
     let directory = MockDirectory::start_with_entries(&[
         ldap_account("ann", "one", "ops"),
         ldap_account("bob", "two", "ops"),

@@ -17,7 +17,7 @@ async fn send_config_request(at: SocketAddr, method: &str, more: &str) -> String
     socket.write_all(request.as_bytes()).await.expect("sent");
     let mut answer = String::new();
     let read = tokio::time::timeout(TEST_TIMEOUT, socket.read_to_string(&mut answer)).await;
-    read.expect("in time").expect("an answer");
+    read.expect("in time").expect("a response");
     answer.split_once("\r\n\r\n").expect("a body").1.to_owned()
 }
 
@@ -46,7 +46,7 @@ mod version_0_1 {
 
     #[tokio::test]
     async fn embedded_server_starts_serves_and_stops() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let settings = Settings::with(&free_port_settings(&dir)).expect("settings");
         let tuning = Tuning {
             feature_level: FEATURE_LEVEL_MAX,
@@ -105,7 +105,7 @@ mod version_0_2 {
 
     #[tokio::test]
     async fn settings_are_read_from_flags_and_environment() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let invocation = read_settings(&["mine", "--log-format", "json"], &free_port_settings(&dir));
         let Invocation { action, settings, .. } = invocation.expect("settings");
         assert_eq!(action, Action::Serve);
@@ -153,7 +153,7 @@ mod version_0_3 {
 
     #[tokio::test]
     async fn embedded_server_starts_serves_and_stops() {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let flags = free_port_settings(&dir).map(|(name, value)| (name.to_owned(), value.to_owned()));
         let loaded = settings::read(flags.into(), BTreeMap::new(), None, settings::read_file);
         let LoadedSettings { settings, .. } = loaded.expect("settings");

@@ -1,4 +1,4 @@
-//! Metrics of three running nodes: every metric exists, positions and queue lengths are plausible, and the leader's
+//! Metrics of three running nodes: every metric exists, log indexes and queue lengths are plausible, and the leader's
 //! values for its followers agree with their own.
 
 use std::net::SocketAddr;
@@ -17,7 +17,7 @@ async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut response = String::new();
     with_timeout("an answer", socket.read_to_string(&mut response))
         .await
-        .expect("an answer");
+        .expect("a response");
     response
 }
 
@@ -48,7 +48,7 @@ fn metric_value(page: &str, name: &str) -> f64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
+async fn cluster_metrics_cover_queues_log_indexes_and_peers() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     for (number, http) in (0..).zip(cluster.http_addresses().repeat(4)) {
         publish(http, number).await;

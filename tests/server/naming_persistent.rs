@@ -69,7 +69,7 @@ async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64
     let mut response = String::new();
     with_timeout("an answer", socket.read_to_string(&mut response))
         .await
-        .expect("an answer");
+        .expect("a response");
     let (head, body) = response.split_once("\r\n\r\n").expect("a head");
     if !head.starts_with("HTTP/1.1 200") {
         return None;
@@ -110,7 +110,7 @@ fn closed_port() -> (TcpSocket, u16) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let server = start(&dir).await;
     // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
@@ -155,7 +155,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         (dead_port.into(), 1.0, true),
     ]);
     assert_eq!(listed_instances(server.http_address()).await, Some(registered));
-    // From here on the instances are checked.
+    // Enable health checks for the instances.
     let checked = Command::Naming(NamingCommand::ClusterPut {
         service: service(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
@@ -172,7 +172,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     ]);
     wait_until_listed(&server, &found).await;
     assert!(server.stop().await);
-    // The results of the checks are in the log. So a restarted node knows them before its first check.
+    // Health check results are in the Raft log. So a restarted node knows them before its first check.
     let server = start(&dir).await;
     wait_until_listed(&server, &found).await;
     drop((alive, dead));
@@ -183,14 +183,14 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_without_waiting_for_clients() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let server = start(&dir).await;
     assert_eq!(
         propose(&server, put_instance_command(80, true)).await,
         Outcome::NamingDone
     );
     assert!(server.stop().await);
-    // If this file is corrupt, the node must assume that it had clients before.
+    // If the `naming` file is corrupt, the node must assume that it had clients before.
     std::fs::write(dir.path().join("naming"), "damaged").expect("it is written");
     let server = start(&dir).await;
     let http = server.http_address();

@@ -108,7 +108,7 @@ async fn put(server: &TestServer, path: &str, form: &str, admin: &str) -> HttpRe
     server.send_raw(request).await
 }
 
-/// The user as administrators see it.
+/// Returns the user's entry in the admin API's user list.
 async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
     let page = get_as_admin(
         server,
@@ -266,7 +266,7 @@ async fn external_account_cannot_take_existing_user_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unresponsive_provider_ends_no_sessions() {
+async fn sessions_survive_unresponsive_provider() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
     let mut ann = Browser::default();

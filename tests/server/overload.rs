@@ -1,6 +1,6 @@
 //! One client cannot starve the others: load pressure, rate limits, connections, and the restart of a proxy.
 //!
-//! Most tests delay requests with a limit, because that needs no load.
+//! Most tests use a rate limit to delay requests, so they need no real load.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -123,7 +123,7 @@ async fn send_pipelined(client: &mut Client, frames: impl IntoIterator<Item = By
         while let Some(chunk) = body.data().await {
             decoder.push(chunk.expect("a body"));
         }
-        let frame = decoder.next_frame().expect("a frame").expect("an answer");
+        let frame = decoder.next_frame().expect("a frame").expect("a response");
         let payload = Payload::decode(frame.message).expect("a payload");
         let code = grpc_client::json(&payload)["errorCode"].as_i64();
         (payload.type_name().to_owned(), code.expect("a code"))
@@ -315,7 +315,7 @@ async fn limit_supports_observe_mode_and_expires() {
 }
 
 #[tokio::test]
-async fn limits_need_feature_level_4() {
+async fn rate_limits_require_feature_level_4() {
     let server = TestServer::open(&[CONSOLE_AUTH_DISABLED, ("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
     let rejected = server.post(LIMITS_PATH, "user=shop&writes=1").await;
     assert!(
@@ -325,10 +325,10 @@ async fn limits_need_feature_level_4() {
     server.close().await;
 }
 
-/// The test repeatedly blocks the only thread of its server, which creates pressure on any machine. Searches then take
-/// long, and so have a high cost.
+/// The test repeatedly blocks the only thread of its server, which simulates overload on any machine.
+/// Searches then take long, and so have a high cost.
 #[tokio::test]
-async fn flood_under_pressure_is_delayed_only_if_other_clients_are_active() {
+async fn overloaded_server_throttles_flood_only_if_other_clients_are_active() {
     const SEARCH_REQUEST: &str = "GET /nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9";
     let server = TestServer::open(&[CONSOLE_AUTH_DISABLED]).await;
     let blocking = tokio::spawn(async {
@@ -468,7 +468,7 @@ async fn urgent_work_runs_while_workers_are_blocked() {
     let (response, answered) = std::sync::mpsc::sync_channel(1);
     let work = tokio::spawn(engine::urgent::run_with_priority(async move {
         begin.send(()).expect("the test waits");
-        asked.await.expect("a question");
+        asked.await.expect("a query");
         response.send(()).expect("the test waits");
     }));
     started.await.expect("the work begins");

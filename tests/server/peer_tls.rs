@@ -33,7 +33,7 @@ impl Node {
     }
 
     fn new(id: &'static str, join: Option<String>) -> Node {
-        let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+        let dir = Arc::new(tempfile::tempdir().expect("a directory"));
         let ports = [ports::free(), ports::free()].map(|port| port.to_string());
         Node { id, dir, ports, join }
     }
@@ -61,7 +61,7 @@ impl Node {
 
 /// Creates a certificate in its own directory.
 fn create_certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", order);
     (dir, files)
@@ -137,7 +137,7 @@ async fn certificates_are_rolled_out_node_by_node() {
     wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
     let none = [TOKEN, ("RNACOS_PEER_TLS", "require")];
     let none = Node::joining("3", &without).start(&none).await.err();
-    assert!(none.expect("a mistake").contains("RNACOS_GRPC_TLS_CERT_FILE"));
+    assert!(none.expect("an error").contains("RNACOS_GRPC_TLS_CERT_FILE"));
     with.close().await;
     without.close().await;
 }
@@ -146,7 +146,7 @@ async fn certificates_are_rolled_out_node_by_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_rules_do_not_apply_to_peers() {
     let authority = CertificateAuthority::new("clients");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let clients = authority.write(dir.path());
     let (issuer, for_servers_only) = (Some(&authority), true);
     let orders = [
@@ -225,13 +225,13 @@ async fn first_start_requires_valid_tls_files() {
         .start(&tls_settings(&names, "off"))
         .await
         .err()
-        .expect("a mistake");
+        .expect("an error");
     for (name, file) in &names {
         assert!(error.contains(name) && error.contains(file), "{error}");
     }
 }
 
-/// The token is replaced node by node, in either order, and no node is disconnected.
+/// The cluster token is replaced node by node, in either order, and no node is disconnected.
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_token_is_rotated_node_by_node() {
     let (old, new) = ("the-old-secret", "the-new-secret");

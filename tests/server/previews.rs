@@ -206,7 +206,7 @@ async fn service_lists_callers_and_dependencies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn config_can_both_differ_and_be_missing() {
+async fn config_can_differ_in_one_namespace_and_be_missing_in_another() {
     let server = start_server().await;
     publish(&server, "public", "a", "1").await;
     publish(&server, "prod", "a", "2").await;
@@ -261,7 +261,7 @@ async fn unreadable_config_is_not_reported_missing() {
     let rows: Value = rows
         .map(|row| json!([row["dataId"], row["state"], row["unreadable"]]))
         .collect();
-    // The response does not reveal that `prod` has "both" and does not have "one".
+    // The response must not reveal which of the two configs exist in the namespace `prod`.
     assert_eq!(
         rows,
         json!([
@@ -349,7 +349,7 @@ async fn gray_release_preview_lists_matching_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machine_taken_offline_temporarily_returns_automatically() {
+async fn temporarily_offline_host_comes_back_online_automatically() {
     let server = start_server().await;
     for service in ["cart", "stock"] {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&ephemeral=false");
@@ -453,7 +453,7 @@ async fn problem_services_sort_first_and_offline_instances_are_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_service_is_listed_until_dismissed() {
+async fn service_that_lost_all_instances_is_listed_until_dismissed() {
     let server = start_server().await;
     let register = async |service: &str, metadata: &str| {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&metadata={metadata}");
@@ -580,7 +580,7 @@ async fn interactive_searches_are_case_insensitive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
+async fn export_accepts_thousands_of_ids_and_list_counts_gray_versions() {
     let server = start_server().await;
     publish(&server, "public", "a", "1").await;
     let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";

@@ -77,7 +77,7 @@ fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn setting_rule_reports_its_effects() {
+async fn setting_approval_rule_reports_its_effects() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = administrator(&server).await;
@@ -125,7 +125,7 @@ async fn setting_rule_reports_its_effects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_has_proposal_limit_and_keeps_rejected_content() {
+async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
     let admin = administrator(&server).await;
@@ -199,7 +199,7 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_deleted_account_loses_approval() {
+async fn approval_is_invalidated_only_if_account_is_deleted() {
     let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
     let directory = MockDirectory::start_with_entries(&people).await;
     let server = server_with_settings(&directory, &[]).await;
@@ -215,7 +215,7 @@ async fn only_deleted_account_loses_approval() {
             .await
             .expect("an approval");
     }
-    // Ann has been renamed, Bob enters a wrong password, and Cat has left.
+    // In LDAP, Ann is renamed and Cat is deleted; Bob enters a wrong password.
     directory.modify_entries(|entries| {
         entries.retain(|entry| !entry.dn.starts_with("uid=cat"));
         let values = entries.iter_mut().flat_map(|entry| &mut entry.attributes);

@@ -100,7 +100,7 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 }
 
 #[tokio::test]
-async fn pending_redo_does_not_mark_node_full() {
+async fn pending_retry_does_not_mark_node_at_capacity() {
     let (server, mut client) = rejecting_server().await;
     client
         .send_request(&instance_request("registerInstance", "shop"))
@@ -112,7 +112,7 @@ async fn pending_redo_does_not_mark_node_full() {
             value.expect("the metric").trim().parse().expect("a number")
         };
         assert!(value("rnacos_grpc_requests_in_flight ") <= 1);
-        // One rejection each for the check of the limit, the request, and its retry.
+        // Expect three rejections: the probe that the rate limit is active, the request, and its retry.
         value("rnacos_requests_shed_total{reason=\"limit\"} ") >= 3
     })
     .await;

@@ -1,4 +1,4 @@
-//! The release API: dry runs, proposals, emergencies, and reverts.
+//! The release API: dry runs, proposals, emergency overrides, and reverts.
 
 mod activity;
 mod ai;
@@ -209,7 +209,7 @@ async fn ambiguous_request_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_can_propose_cloning_configs() {
+async fn read_only_user_can_propose_cloning_configs() {
     let site = ReleaseFixture::open().await;
     let reader = site.add_user("rita", "*:*:*", "r").await;
     let changes = ["a", "b"].map(|name| config_change("test", name, Some("new")));
@@ -247,7 +247,7 @@ async fn reader_can_propose_cloning_configs() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_cannot_invalidate_scheduled_proposal_of_another_user() {
+async fn read_only_user_cannot_invalidate_others_scheduled_proposal() {
     let site = ReleaseFixture::open().await;
     let tess = site.add_user("tess", "test:*:*", "rw").await;
     site.send_admin_request(

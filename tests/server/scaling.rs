@@ -73,7 +73,7 @@ async fn removed_leader_transfers_leadership_and_exits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dead_node_is_removed_and_rejoins_wiped() {
+async fn dead_node_is_removed_and_rejoins_with_empty_data_dir() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
@@ -92,7 +92,8 @@ async fn dead_node_is_removed_and_rejoins_wiped() {
         .await;
     assert!(rejection.contains("without a majority"), "{rejection}");
 
-    // The ID belongs to the lost data directory, so the new node is rejected with a message that says what to do.
+    // The node ID is still bound to the lost data directory, so the new node is rejected with a message that
+    // says what to do.
     let wiped = Node::fresh(3).at_port(port).joining(cluster.peer_address());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(

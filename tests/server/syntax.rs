@@ -26,7 +26,7 @@ async fn set_syntax_check(server: &TestServer, mode: &str, patterns: &str) {
     assert_eq!(response.status, 200, "{}", response.body);
 }
 
-/// Publishes through one of the routes.
+/// Publishes a config through the given HTTP route.
 async fn publish(server: &TestServer, path: &str, data_id: &str, more: &str) -> HttpResponse {
     let form = format!("dataId={data_id}&group=g&groupName=g{more}");
     server.post(&format!("/nacos{path}"), &form).await
@@ -94,7 +94,7 @@ async fn invalid_content_is_rejected_on_every_write_path() {
     assert_eq!(imported["succCount"], 0, "{imported}");
     assert!(imported.to_string().contains(EXPECTED_SYNTAX_ERROR), "{imported}");
 
-    // A copy from a namespace without the check.
+    // Copy an invalid config from a namespace that has no syntax check.
     let created = server
         .post(
             "/nacos/v3/admin/core/namespace",

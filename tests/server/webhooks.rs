@@ -9,7 +9,7 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-/// How the receiver responds.
+/// How the mock webhook receiver responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReceiverBehavior {
     Accepts,
@@ -24,7 +24,7 @@ enum ReceiverBehavior {
     Gone,
 }
 
-/// A received message.
+/// A webhook request that the mock receiver got.
 #[derive(Clone, Debug)]
 struct ReceivedMessage {
     head: String,
@@ -76,7 +76,7 @@ impl Receiver {
                     }
                     assert!(count > 0, "half a request: {text}");
                 };
-                let behavior = *here.behavior.lock().expect("the mood");
+                let behavior = *here.behavior.lock().expect("the receiver behavior");
                 let received = ReceivedMessage { head, body, behavior };
                 let count = received.targets().len();
                 here.received.lock().expect("the messages").push(received);
@@ -196,18 +196,18 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
 
     // Rejected changes are resent, together with the changes since then.
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Refuses;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Refuses;
     publish(&server, "a2", "1").await;
     receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::Refuses)
         .await;
     publish(&server, "a3", "1").await;
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::LargeResponse;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::LargeResponse;
     let again = receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
     assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Accepts;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
         .wait_for_message(|one| one.targets().contains(&"public:g:config/a4"))
@@ -255,7 +255,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
     ];
     let server = TestServer::open(&settings).await;
     let receiver = Receiver::open().await;
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::SizeLimited(30);
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
     add_webhook(
         &server,
@@ -277,11 +277,11 @@ async fn size_limited_receiver_gets_smaller_messages() {
     server.close().await;
 }
 
-/// A new leader resumes where its predecessor stopped. Here it is the same server after a restart.
+/// A new leader resumes webhook delivery where its predecessor stopped. Here it is the same server after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_delivered_completely_across_leader_restart() {
     const COUNT: usize = 1_000;
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
@@ -357,7 +357,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn sequence_numbers_do_not_repeat_after_restore() {
-    let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);
+    let (files, receiver) = (tempfile::tempdir().expect("a directory"), Receiver::open().await);
     let number_of_a_change = async |server: &TestServer, data_id: &str| {
         add_webhook(
             server,
@@ -387,7 +387,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
     assert!(before < 10, "the number of the audit log: {before}");
     server.close().await;
 
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let backup = engine::backup::Backup::open(&file).expect("a backup");
     backup.restore(dir.path(), 1, "127.0.0.1:0").expect("restored");
     let server = TestServer::start_in_directory(dir, &SETTINGS).await;
@@ -402,7 +402,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let (server, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Busy;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
     add_webhook(&server, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
@@ -410,7 +410,7 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let first = receiver.wait_for_message(|_| true).await;
     // The expected value is "ci:hidden#" in Base64.
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
-    *receiver.behavior.lock().expect("the mood") = ReceiverBehavior::Gone;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Gone;
     let second = receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::Gone)
         .await;

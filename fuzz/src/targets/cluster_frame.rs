@@ -65,7 +65,7 @@ fn encode_frame(message: &Message) -> Vec<u8> {
     out[LENGTH_PREFIX_BYTES..].to_vec()
 }
 
-/// True if the message is consistent, as every message from a correct peer is.
+/// Whether the Raft message has valid entry checksums and memberships, as a correct peer's always does.
 fn is_consistent(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => has_valid_checksum_chain(append),
@@ -95,7 +95,7 @@ fn is_valid_membership(configuration: &Configuration) -> bool {
         && configuration.members.values().all(short)
 }
 
-/// Seed inputs: a frame of each kind, and inputs that generate a message of each kind.
+/// Seed inputs: a frame of each message type, and inputs that generate a message of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for kind in 0..22u8 {

@@ -28,7 +28,7 @@ use crate::input::Input;
 /// Reallocating a list briefly needs both the old and the new buffer.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 384;
 
-/// Number of kinds of commands.
+/// Number of command types that the generator can produce.
 const COMMAND_KIND_COUNT: usize = 12 + naming::NAMING_COMMAND_KIND_COUNT;
 
 /// Checks that log commands decode without panicking and round-trip.

@@ -107,7 +107,7 @@ impl DnsFixture {
             Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
             AddressRateLimits::default(),
         );
-        // The response to the second query exceeds the free size by one byte, which exhausts the budget.
+        // The second response is one byte over the size that is exempt from rate limiting, so it drains the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = encode_message(&build_query(name, kind));
             while respond(

@@ -27,7 +27,7 @@ const JSON_EXPANSION_MAX: usize = 320;
 /// briefly takes three times the memory of its elements.
 const PAYLOAD_EXPANSION_MAX: usize = 64;
 
-/// Additional memory that is allowed for any input.
+/// Fixed memory allowance on top of the limit that scales with the input size.
 const FIXED_OVERHEAD_BYTES: usize = 4 << 10;
 
 /// Checks gRPC framing, payload decoding and JSON parsing with arbitrary bytes.

@@ -1,5 +1,5 @@
-//! `storage::mark`: the two slots of the mark file, which records the node's identity, vote and last fsynced log
-//! position.
+//! `storage::mark`: the two slots of the log checkpoint file (`mark`), which records the node's identity,
+//! vote and last fsynced log position.
 //!
 //! * Any bytes decode to an error, or to a slot that round-trips. Of the two slots, the readable one with the higher
 //!   sequence number is used.
@@ -18,13 +18,14 @@ use crate::input::Input;
 
 const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 
-/// End of the fields in a slot. After them comes a flag, which counts as set if any bit is set, and then zeros.
+/// Offset where the fields of a checkpoint slot end. A flag (true if non-zero) and zero padding follow.
 const FIELDS_END: usize = 136;
 
-/// Maximum number of flipped bits in a slot. At this length its crc32 detects every change of fewer than six bits.
+/// Maximum number of flipped bits in a checkpoint slot. At this length its crc32 detects every change of
+/// fewer than six bits.
 const BIT_FLIPS_MAX: usize = 3;
 
-/// Checks that the newest valid slot is selected and that corrupt slots are detected.
+/// Checks that the newest valid slot of the log checkpoint file is selected and that corrupt slots are detected.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_file(data);
@@ -46,7 +47,7 @@ fn check_raw_bytes(data: &[u8]) {
     }
 }
 
-/// An independent implementation of the slot selection rule.
+/// Reference implementation of how the newest valid slot of the checkpoint file is selected.
 fn select_slot(
     first: Result<(u64, LogCheckpoint), SlotError>,
     second: Result<(u64, LogCheckpoint), SlotError>,
@@ -67,13 +68,13 @@ fn select_slot(
     }
 }
 
-/// Checks a file written by the log writer, after simulated disk errors.
+/// Checks a checkpoint file written by the log writer, after simulated disk errors.
 fn check_generated_file(data: &[u8]) {
     let mut input = Input::new(data);
     let sequence = input.number().min(u64::MAX - 1);
     let marks = [arbitrary_mark(&mut input), arbitrary_mark(&mut input)];
     let mut file = vec![0; 2 * SLOT_STRIDE_BYTES];
-    // The newer record can be in either slot.
+    // The newer checkpoint can be in either of the file's two slots.
     let newer = input.number_below(2);
     let sequences = if newer == 1 {
         [sequence, sequence + 1]
@@ -93,7 +94,7 @@ fn check_generated_file(data: &[u8]) {
     assert_selected_slot(&file, newer, marks, damaged);
 }
 
-/// Flips one bit of each byte in each slot, a different one in each run.
+/// Flips one bit in each byte of both checkpoint slots. The bit position varies between runs.
 fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: usize) {
     let mut file = file.to_vec();
     for slot in 0..2 {
@@ -107,7 +108,7 @@ fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: us
     }
 }
 
-/// Damages a slot or the zeros after it. Returns true if the bytes of the slot itself have changed.
+/// Corrupts a checkpoint slot or its zero padding. Returns true if the slot itself changed.
 fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
     let start = slot * SLOT_STRIDE_BYTES;
     let before = file[start..start + SLOT_BYTES].to_vec();
@@ -170,7 +171,7 @@ fn entry_id(input: &mut Input<'_>) -> EntryId {
     }
 }
 
-/// Seed inputs: a slot, a file, and corrupted versions of both.
+/// Seed inputs: a checkpoint slot, a checkpoint file, and corrupted versions of both.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0xc1)),

@@ -111,7 +111,7 @@ fn check_gray_rule(kind: &str, expression: &str, client: &str) {
             assert!(!by_ip, "a client without a tag sees a tag variant");
             assert_eq!(by_tag, expression.trim() == client);
         }
-        // The client has not reported the label that the rule compares.
+        // The client has not reported the label that the gray rule compares.
         RuleKind::Label | RuleKind::LabelTerms => assert!(
             !by_ip && !by_tag,
             "a client without labels sees a variant by label"

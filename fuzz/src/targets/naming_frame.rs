@@ -1,4 +1,4 @@
-//! `engine::discovery::wire`: frames between registries, including forwarded requests.
+//! `engine::discovery::wire`: naming replication frames between nodes, including forwarded requests.
 //!
 //! * Any bytes give an error, a message of an unknown kind, or a message that encodes to a frame with the same meaning.
 //! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding. Large frames have
@@ -19,7 +19,7 @@ use engine::discovery::{InstanceOperation, OperationKind, OperationResult};
 
 use crate::alloc::assert_memory_limit;
 
-/// Maximum memory per input byte. It covers an empty change, its copy during list reallocation, and the
+/// Maximum memory per input byte. It covers an empty registry delta, its copy during list reallocation, and the
 /// converted value.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 640;
 
@@ -37,7 +37,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Seed inputs: a frame of each kind.
+/// Seed inputs: a frame of each message type.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for (number, message) in sample_messages().iter().enumerate() {
@@ -115,7 +115,7 @@ fn sample_messages() -> Vec<Message> {
     ]
 }
 
-/// A change of each kind, for two services.
+/// Returns one registry delta of each type, for two services.
 fn sample_deltas() -> Vec<Delta> {
     let live = RecordBody::Live {
         instance: sample_instance(),

@@ -26,7 +26,7 @@ use crate::messages::{
 };
 use crate::mutate::SplitMix64;
 
-/// Number of inputs in a run.
+/// Maximum number of actions applied to the Raft node per fuzz input.
 const STEPS_MAX: usize = 600;
 
 const OWN_ID: NodeId = NodeId(1);
@@ -40,7 +40,7 @@ pub fn check(data: &[u8]) {
             break;
         }
         node.perform_arbitrary_action(&mut input);
-        // Sometimes several inputs are processed before the effects are taken.
+        // Sometimes run several actions before collecting the Raft node's output.
         if !input.one_in(6) {
             node.process_effects();
         }
@@ -56,7 +56,7 @@ pub fn check(data: &[u8]) {
 #[derive(Clone, Debug, Default)]
 struct Disk {
     log: ReceiverState,
-    /// The membership in effect at the log base.
+    /// The membership in effect at the log's compaction point.
     configuration: Configuration,
     hard: HardState,
     suspicion: Option<Boot>,
@@ -83,7 +83,7 @@ impl Disk {
                 checksum: meta.checksum,
             };
             self.log.log.clear();
-            // The membership is encoded in the record of the base, so it must be decoded unchanged.
+            // The membership is stored with the log's compaction point, so it must round-trip.
             let decoded = Configuration::decode(&meta.configuration.encode());
             self.configuration = decoded.expect("a membership that comes back");
         }
@@ -209,7 +209,7 @@ impl Disk {
 
 // --- the node -------------------------------------------------------------------------------------
 
-/// A node with the state that its driver keeps.
+/// A Raft node with its simulated disk and state machine.
 struct Node {
     raft: Raft,
     config: Config,
@@ -223,7 +223,7 @@ struct Node {
     queue: VecDeque<Persist>,
     token: Token,
     loads: VecDeque<LoadRequest>,
-    /// Last index that was emitted for applying, and last index that was applied.
+    /// Last log index handed to the state machine, and last index that it has applied.
     emitted: Index,
     applied: Index,
     pending_snapshot: Option<Index>,
@@ -233,7 +233,7 @@ struct Node {
     next_id: u64,
     /// The node for which this node has voted in each term, according to its messages.
     votes: BTreeMap<Term, NodeId>,
-    /// Status after the last step.
+    /// Raft status after the previous action.
     status: Status,
 }
 
@@ -457,7 +457,7 @@ impl Node {
         self.raft.step(Step::SnapshotCreated(meta));
     }
 
-    /// Makes the next writes durable, and sends their messages.
+    /// Makes the oldest pending writes durable, and sends the Raft messages that waited for them.
     fn confirm_writes(&mut self, count: usize) {
         let mut confirmed = None;
         for _ in 0..count {
@@ -499,7 +499,7 @@ impl Node {
 
     // --- invariants -----------------------------------------------------------------------------
 
-    /// Takes the effects of a step, checks them, and stores them.
+    /// Collects the Raft node's output (writes, messages, committed entries), checks it, and records it.
     fn process_effects(&mut self) {
         let effects = self.raft.take_effects();
         if effects
@@ -643,7 +643,7 @@ fn start_raft(config: Config, boot: u64, recovered: RecoveredState, seed: u64) -
     Raft::new(config, identity, recovered, seed).expect("a sound configuration")
 }
 
-/// A configuration with small limits, so that inputs reach all of them.
+/// Returns a Raft configuration with limits small enough for the fuzzer to reach.
 fn config(input: &mut Input<'_>) -> Config {
     let choice = input.u8();
     Config {
@@ -664,7 +664,7 @@ fn config(input: &mut Input<'_>) -> Config {
 }
 
 /// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
-/// healthy or suspect, with a log that starts at the beginning or later.
+/// healthy or suspected of data loss, with a log that starts at the beginning or later.
 fn initial_disk(choice: u8) -> Disk {
     let mut disk = Disk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),

@@ -1,4 +1,4 @@
-//! `storage::journal::scan`, which checks fjall's journals before fjall reads them.
+//! `storage::journal::scan`, which checks fjall's journals (WAL files) before fjall reads them.
 //!
 //! * For any bytes the scan agrees with a simple reader of the documented format (below) about which batches are
 //!   intact. An intact part is also intact by itself. Zeros after it change nothing. The scan allocates nothing.
@@ -12,13 +12,13 @@ use crate::alloc::assert_memory_limit;
 use crate::damage::Damage;
 use crate::input::Input;
 
-/// Maximum number of batches in a generated journal.
+/// Maximum number of batches in a generated WAL file.
 const BATCHES_MAX: usize = 12;
 
 /// An operation in this test: keyspace, key, value, and whether it is a removal.
 type Operation = (u64, Vec<u8>, Vec<u8>, bool);
 
-/// Checks the journal scanner against a reference reader, and on corrupted journals.
+/// Checks the WAL file scanner against a reference reader, and on corrupted files.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_journal(data);
@@ -133,7 +133,7 @@ fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
 
 // --- a journal ------------------------------------------------------------------------------------
 
-/// A generated journal.
+/// A generated fjall WAL file, with the offsets of its batches.
 struct Journal {
     bytes: Vec<u8>,
     /// Beginning and end of each batch, and the number of operations up to its end.
@@ -244,8 +244,8 @@ fn encode_batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
     out
 }
 
-/// Seed inputs: journals of a few batches, intact and corrupted, and nested batch headers, which are the worst case for
-/// the search.
+/// Seed inputs: WAL files of a few batches, intact and corrupted, and nested batch headers, which are the
+/// worst case for the search for intact batches after a corruption.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let put = |key: &[u8], value: &[u8]| (1, key.to_vec(), value.to_vec(), false);
     let mut journal = encode_batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);

@@ -205,7 +205,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// The minimal writer above uses the real format: a file written by `storage` gives the same result.
+    /// This target's minimal snapshot writer uses the real format: a file written by `storage` gives the same result.
     #[test]
     fn reference_writer_matches_storage() {
         let dir = tempfile::tempdir().expect("a folder");

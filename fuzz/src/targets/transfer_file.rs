@@ -1,4 +1,4 @@
-//! `migration::r_nacos`: transfer files, which may come from an untrusted source.
+//! `migration::r_nacos`: r-nacos export files, which may come from an untrusted source.
 //!
 //! * Any bytes give an error, or items that round-trip through JSON, the form in which they are sent to the server.
 //! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
@@ -11,7 +11,7 @@ use crate::alloc::assert_memory_limit;
 /// Maximum memory per byte of input: each version of a config becomes a change with all its attributes.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 1_024;
 
-/// Checks that a transfer file is parsed in bounded memory and that its items round-trip through JSON.
+/// Checks that an r-nacos export file is parsed in bounded memory and that its items round-trip through JSON.
 pub fn check(data: &[u8]) {
     let with_head = [MAGIC, data].concat();
     for file in [data, &with_head] {
@@ -38,7 +38,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Seed inputs: records of each table.
+/// Seed inputs: records for each table of an r-nacos export file.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     vec![
         (

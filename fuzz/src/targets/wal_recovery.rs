@@ -28,7 +28,7 @@ use crate::messages::{incarnation, membership};
 const CLUSTER: ClusterId = ClusterId(0xc1);
 const ROWS_TABLE: Table = Table(1);
 
-/// Number of batches in a directory, and of entries in a batch.
+/// Number of WAL batches in each generated data directory, and of log entries per batch.
 const BATCHES: u64 = 4;
 const BATCH_ENTRIES: u64 = 3;
 
@@ -56,7 +56,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Result of opening a directory.
+/// Result of opening a possibly corrupt data directory.
 #[derive(Debug, PartialEq)]
 enum OpenOutcome {
     Healthy { last: Index },
@@ -79,9 +79,9 @@ struct DataDirImage {
     files: Vec<FileImage>,
     /// Entries starting at index 1.
     entries: Vec<Entry>,
-    /// Position of each batch in the journal, and its last index.
+    /// Position of each batch in the WAL file, and its last index.
     batches: Vec<(usize, usize, Index)>,
-    /// Path of the journal in `wal/`.
+    /// Path of the WAL file in `wal/`.
     journal: String,
     hard: HardState,
     boot: Boot,
@@ -96,7 +96,7 @@ impl DataDirImage {
     fn corrupted_files(&self, input: &mut Input<'_>) -> Vec<FileImage> {
         let mut files = self.files.clone();
         for _ in 0..input.number_below(CORRUPTIONS_MAX + 1) {
-            // Half of the damage affects the most important files.
+            // Half of the corruptions target the files that recovery depends on most.
             let chosen = match input.u8() {
                 0..=95 => files.iter().position(|file| file.name.ends_with(&self.journal)),
                 96..=127 => files.iter().position(|file| file.name == Path::new("mark")),
@@ -196,8 +196,8 @@ impl DataDirImage {
         assert!(expected.next().is_none(), "rows are missing");
     }
 
-    /// Checks that missing batches were damaged, from the first missing one on. An intact batch after a damaged one
-    /// proves that the damaged one had been synced.
+    /// Checks that recovery dropped only corrupt WAL batches. An intact batch after a corrupt one proves that
+    /// the corrupt one had been synced.
     fn assert_no_intact_batch_lost(&self, last: Index, files: &[FileImage]) {
         let now = file_content(files, &format!("wal/{}", self.journal));
         let before = file_content(&self.files, &format!("wal/{}", self.journal));
@@ -457,7 +457,7 @@ fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
 }
 
 impl DataDirImage {
-    /// Creates the directory with these files.
+    /// Writes these files to disk as a data directory.
     fn write(&self, root: &Path, files: &[FileImage]) {
         for dir in &self.directories {
             fs::create_dir_all(root.join(dir)).expect("created");
@@ -527,9 +527,9 @@ mod tests {
         }
     }
 
-    /// A member recovers from most damage, so random inputs rarely lead to a rejection.
+    /// A cluster member recovers from most corruption, so random inputs rarely make it refuse to start.
     #[test]
-    fn directory_without_format_file_and_mark_is_rejected() {
+    fn directory_without_format_and_checkpoint_files_is_rejected() {
         for image in data_dir_images() {
             let mut files = image.files.clone();
             files.retain(|file| file.name != Path::new("FORMAT") && file.name != Path::new("mark"));
@@ -540,7 +540,7 @@ mod tests {
     }
 
     #[test]
-    fn random_damage_yields_healthy_and_suspect_directories() {
+    fn random_corruption_yields_both_clean_recovery_and_suspected_data_loss() {
         ignore_third_party_panics();
         let mut seen = [0; 3];
         let mut rng = crate::mutate::SplitMix64::new(7);

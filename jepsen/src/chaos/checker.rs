@@ -25,7 +25,7 @@ pub enum CheckResult {
     /// No order is consistent with all responses. The message names the operation that could not be linearized in the
     /// longest attempt.
     Violation(String),
-    /// Too many operations with unknown outcomes overlap.
+    /// The search gave up, because too many operations with unknown outcomes overlap.
     Undecided,
 }
 
@@ -283,7 +283,7 @@ impl<'a> LinearizationSearch<'a> {
         while self.required > 0 {
             assert!(
                 at != 0,
-                "an operation with a known outcome has a return before the end"
+                "the search passed the end of the history with a completed operation not yet linearized"
             );
             let HistoryEvent { operation, returns } = self.events[at];
             if !returns {

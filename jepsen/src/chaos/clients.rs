@@ -31,7 +31,7 @@ const REJECTED_BACKOFF: Duration = Duration::from_millis(50);
 /// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy)]
 enum ClientKind {
-    /// Always uses the same node, with a timeout of one second.
+    /// A client that always uses the same node, with a timeout of one second.
     Bound,
     /// Uses a random node for each operation, with a timeout of one second.
     Roaming,
@@ -83,14 +83,14 @@ pub struct Registers {
 
 #[derive(Debug)]
 struct ActiveRegisters {
-    /// The number of each register, and its remaining operation count.
+    /// The ID of each register, and its remaining operation count.
     current: Vec<(u32, u64)>,
     next: u32,
     rng: SeededRng,
 }
 
 impl Registers {
-    /// Creates the first registers.
+    /// Creates the initial set of active registers (test configs).
     #[must_use]
     pub fn new(seed: u64) -> Self {
         let mut rng = SeededRng::new(seed);
@@ -196,7 +196,7 @@ struct ClientWorker {
     /// One client per node.
     clients: Vec<Client>,
     rng: SeededRng,
-    /// Position of the register that was used last.
+    /// Index, among the active registers, of the register used last.
     slot: usize,
     /// The register that was read last, and its value. A compare-and-set expects this value.
     seen: (u32, u32),
@@ -228,7 +228,7 @@ impl ClientWorker {
         }
     }
 
-    /// Compare-and-set is used on registers with an even number, deletes on those with an odd one. They are never
+    /// Compare-and-set is used on registers with an even ID, deletes on those with an odd one. They are never
     /// mixed, since Nacos versions differ in what a compare-and-set does if the config does not exist.
     fn choose_action(&mut self, key: u32) -> Action {
         let (seen_key, seen) = self.seen;

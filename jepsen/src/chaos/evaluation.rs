@@ -1,4 +1,4 @@
-//! Evaluates a run: checks the history, and whether there was enough activity for a conclusive result.
+//! Evaluates a chaos run: checks the operation history, and whether there was enough activity for a conclusive result.
 
 use std::time::Duration;
 
@@ -54,7 +54,7 @@ impl ActivityCounts {
         });
         report.require(compared > 0, || "no CAS succeeded".to_owned());
         report.require(acknowledged >= seconds, || {
-            format!("only {acknowledged} ledger writes were acknowledged, fewer than {seconds}")
+            format!("only {acknowledged} unique-key writes were acknowledged, expected at least {seconds}")
         });
         report.require(notifications >= seconds, || {
             format!("listeners were notified of only {notifications} changes, fewer than {seconds}")
@@ -78,7 +78,7 @@ pub(super) fn check_fault_coverage(
         report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
     report.require(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
-        "the leader never changed".to_owned()
+        "no fault caused a leader change".to_owned()
     });
 }
 

@@ -1,4 +1,4 @@
-//! Fault types, and their seeded order.
+//! Fault types, and the seeded random order in which they are injected.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl FaultGroup {
     /// All groups.
     pub const ALL: [Self; 5] = [Self::Kill, Self::Pause, Self::Partition, Self::Power, Self::Disk];
 
-    /// True if the group needs a separate disk for each node.
+    /// True if this fault group needs a separate disk for each node.
     #[must_use]
     pub fn needs_disks(self) -> bool {
         matches!(self, Self::Power | Self::Disk)
@@ -68,7 +68,7 @@ pub(super) enum Fault {
     FillAll,
 }
 
-/// Minimum number of nodes for a minority of several nodes, or for a ring.
+/// Minimum cluster size for partitions that form a multi-node minority or a ring.
 const MINORITY_FAULT_NODES_MIN: usize = 5;
 
 /// Fault, its group, its name, and the minimum number of nodes.
@@ -80,7 +80,7 @@ const FAULTS: [FaultSpec; 20] = [
     (Fault::IsolateLeader, FaultGroup::Partition, "isolate leader", 1),
     (Fault::PauseLeader, FaultGroup::Pause, "pause leader", 1),
     (Fault::FillAll, FaultGroup::Disk, "fill all disks", 1),
-    (Fault::PowerAll, FaultGroup::Power, "cut the power of all", 1),
+    (Fault::PowerAll, FaultGroup::Power, "cut power to all nodes", 1),
     (Fault::KillAll, FaultGroup::Kill, "kill all", 1),
     (Fault::MuteLeader, FaultGroup::Partition, "mute leader", 1),
     (Fault::KillOne, FaultGroup::Kill, "kill one", 1),
@@ -94,7 +94,7 @@ const FAULTS: [FaultSpec; 20] = [
     (
         Fault::LeaderInMinority,
         FaultGroup::Partition,
-        "leader in a minority",
+        "partition the leader into a minority",
         MINORITY_FAULT_NODES_MIN,
     ),
     (
@@ -106,14 +106,14 @@ const FAULTS: [FaultSpec; 20] = [
     (
         Fault::PowerLeader,
         FaultGroup::Power,
-        "cut the power of the leader",
+        "cut power to the leader",
         1,
     ),
-    (Fault::PowerOne, FaultGroup::Power, "cut the power of one", 1),
+    (Fault::PowerOne, FaultGroup::Power, "cut power to one node", 1),
     (Fault::FillLeader, FaultGroup::Disk, "fill the leader's disk", 1),
 ];
 
-/// The remaining faults. Each pass contains every fault once, in random order.
+/// The queue of faults to inject. Each cycle contains every fault once, in random order.
 #[derive(Debug)]
 pub(super) struct FaultSchedule {
     groups: BTreeSet<FaultGroup>,

@@ -60,7 +60,7 @@ pub struct Operation {
     pub client: usize,
     /// Index of the node that received the request.
     pub node: usize,
-    /// Number of the register.
+    /// ID of the register (test config).
     pub key: u32,
     /// The requested action.
     pub action: Action,
@@ -108,7 +108,7 @@ pub struct History {
     counts: OperationCounts,
 }
 
-/// Counters that are read during the run.
+/// Operation counters that can be read while the test is still running.
 #[derive(Debug, Default)]
 struct OperationCounts {
     successes: AtomicUsize,

@@ -115,8 +115,8 @@ impl Listeners {
         self.notifications.load(Ordering::Relaxed)
     }
 
-    /// Waits until every listener has these values. Reports the listeners that do not have them after `timeout`, and
-    /// all errors that listeners have found.
+    /// Waits until every listener has the final register values. Reports the listeners that do not have them
+    /// after `timeout`, and all errors that listeners have found.
     pub async fn wait_for_convergence(
         self,
         last: &BTreeMap<u32, u32>,
@@ -143,9 +143,9 @@ impl Listeners {
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
             notes.errors.iter().for_each(|wrong| report.add_violation(wrong));
         }
-        report.add_measurement("change notifications to listeners", self.notification_count());
+        report.add_measurement("change notifications received by listeners", self.notification_count());
         report.add_measurement(
-            "listeners received the final values after",
+            "time until all listeners had the final values",
             format!("{} ms", started.elapsed().as_millis()),
         );
     }
@@ -203,7 +203,7 @@ impl Listener {
         for id in reported {
             match (0..self.registers.used_count()).find(|key| data_id(*key) == id) {
                 Some(key) => self.read(node, key, polled).await,
-                None => self.record_error(format!("was notified of {id}, which it does not listen to")),
+                None => self.record_error(format!("unexpected notification for config {id}, which is not being listened to")),
             }
         }
         true
@@ -232,7 +232,7 @@ impl Listener {
         // deleted again in between.
         if had == Some(found) && found != ABSENT {
             self.record_error(format!(
-                "was notified by node {} of a change to register {key}, but its value is still {found}",
+                "node {} reported a change to register {key}, but its value is still {found}",
                 node + 1
             ));
         }
@@ -249,6 +249,6 @@ impl Listener {
 
     fn record_error(&self, what: String) {
         let mut notes = self.state.lock().unwrap_or_else(PoisonError::into_inner);
-        notes.errors.push(format!("listener {} {what}", self.number));
+        notes.errors.push(format!("listener {}: {what}", self.number));
     }
 }

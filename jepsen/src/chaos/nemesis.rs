@@ -1,4 +1,4 @@
-//! The nemesis: schedules, injects and heals faults.
+//! The fault injector (Jepsen's "nemesis"): schedules, injects and heals faults.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -95,7 +95,7 @@ pub struct Nemesis {
 }
 
 impl Nemesis {
-    /// Creates a nemesis for these groups of faults and this number of nodes.
+    /// Creates a fault injector for these groups of faults and this number of nodes.
     #[must_use]
     pub fn new(seed: u64, groups: &[FaultGroup], nodes: usize) -> Self {
         let groups: BTreeSet<FaultGroup> = groups.iter().copied().collect();
@@ -108,7 +108,7 @@ impl Nemesis {
         }
     }
 
-    /// Returns the requested groups that have not occurred. A full disk counts only if it caused a write to be
+    /// Returns the requested fault groups that have not occurred. A full disk counts only if it caused a write to be
     /// rejected.
     #[must_use]
     pub fn missing_fault_groups(&self, history: &History) -> Vec<FaultGroup> {
@@ -296,7 +296,7 @@ fn kill(
     Ok((places[0], HealAction::Start(places)))
 }
 
-/// Nodes affected by a fault. The fault is named after the first one.
+/// Returns the nodes that a fault affects. The first appears in the fault's label.
 fn affected_nodes(fault: Fault, leader: usize, follower: usize, count: usize) -> Vec<usize> {
     match fault {
         Fault::KillAll | Fault::PowerAll | Fault::FillAll => {
@@ -307,7 +307,7 @@ fn affected_nodes(fault: Fault, leader: usize, follower: usize, count: usize) ->
     }
 }
 
-/// The node after which a partition is named, and the directions that are cut.
+/// Returns the node that labels a partition in the report, and the directed links to cut.
 fn partition_links(
     fault: Fault,
     leader: usize,

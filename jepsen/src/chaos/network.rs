@@ -32,7 +32,7 @@ const CLUSTER_TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 /// An unused MAC address.
 const UNUSED_MAC_ADDRESS: &str = "02:00:00:00:00:01";
 
-/// How partitions are simulated.
+/// How network partitions are simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum PartitionMethod {
     /// Use network namespaces if they can be created, otherwise TCP proxies.
@@ -43,7 +43,7 @@ pub enum PartitionMethod {
     Cutter,
 }
 
-/// The network of a run.
+/// The simulated network between the nodes, whose links can be cut.
 #[derive(Debug)]
 pub struct Network {
     links: Links,
@@ -123,7 +123,7 @@ impl Network {
         })
     }
 
-    /// Name of the method, for the report.
+    /// Name of the partition method, for the report.
     #[must_use]
     pub fn kind(&self) -> &'static str {
         match self.links {
@@ -204,7 +204,7 @@ impl Drop for Network {
     }
 }
 
-/// Name of the bridge's end of a node's link.
+/// Name of the bridge-side interface of a node's veth pair.
 fn link_name(place: usize) -> String {
     format!("node{}", place + 1)
 }

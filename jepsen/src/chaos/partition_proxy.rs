@@ -37,7 +37,7 @@ pub struct PartitionProxy {
 
 #[derive(Debug)]
 struct ProxyState {
-    /// Directions that are currently cut.
+    /// Directed links (source node, target node) that are currently cut.
     cut: watch::Sender<HashSet<(usize, usize)>>,
     /// PID of each node, by index.
     pids: Mutex<Vec<Option<u32>>>,
@@ -63,7 +63,7 @@ impl PartitionProxy {
         Ok(Self { shared, tasks })
     }
 
-    /// Cuts or heals one direction.
+    /// Cuts or heals the link from one node to another, in that direction only.
     pub fn set_link_cut(&self, from: usize, to: usize, cut: bool) {
         self.shared.cut.send_modify(|all| {
             if cut {
@@ -193,7 +193,7 @@ mod tests {
     use loadtest::process::ScratchDir;
     use tokio::time::timeout;
 
-    /// One direction is cut, and the other stays open. The retained data arrives after healing.
+    /// Cutting a link in one direction leaves the other open. Buffered data arrives after healing.
     #[tokio::test]
     async fn one_way_cut_buffers_data_until_healed() {
         let behind = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("listen");

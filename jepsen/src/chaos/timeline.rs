@@ -10,7 +10,7 @@ use super::history::{Action, FaultSpan, Operation, OperationResult};
 /// dragging moves, and pointing at an operation shows its details. The page loads nothing from other sites.
 const PAGE_TEMPLATE: &str = include_str!("timeline.html");
 
-/// Placeholder for the data.
+/// Placeholder in the HTML template that is replaced with the history as JSON.
 const DATA_PLACEHOLDER: &str = "/*DATA*/null";
 
 /// Writes the history as an HTML timeline.
@@ -55,7 +55,7 @@ fn operation_row(operation: &Operation) -> Value {
         OperationResult::Refused => ("refused", "refused".to_owned()),
     };
     let who = if *client > super::CLIENTS {
-        "listener, from its poll to its read,"
+        "long-poll listener"
     } else {
         "client"
     };

@@ -32,7 +32,7 @@ pub const INJECTED_ERRORS: [Errno; 4] = [
     EACCES,
 ];
 
-/// One fault on one sample.
+/// A test case: one fault injected into one sample data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Case {
     /// The kind of sample data directory.
@@ -74,7 +74,7 @@ pub enum Corruption {
 /// Identifies a system call during startup.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SyscallSite {
-    /// Name of the call.
+    /// Name of the system call.
     pub call: String,
     /// The file or directory that the call accesses; `None` for any.
     pub path: Option<PathBuf>,
@@ -118,8 +118,8 @@ impl fmt::Display for Case {
 }
 
 impl Corruption {
-    /// Corrupts the file `path` in the image. The same seed and path always select the same relative offset in the
-    /// file.
+    /// Corrupts the file `path` in the data directory image. The same seed and path always select the same
+    /// relative offset in the file.
     pub fn apply(self, image: &mut DataDirImage, path: &Path, seed: u64) {
         let Some(mut content) = image.files.remove(path) else {
             return;
@@ -156,7 +156,7 @@ fn middle_occurrence(text: &str, content: &FileContent) -> Option<(usize, usize)
     found.get(found.len() / 2).map(|at| (found.len(), *at))
 }
 
-/// Returns all possible faults for the files and directories of this image.
+/// Returns all possible faults for the files and directories of a data directory image.
 #[must_use]
 pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
     let mut faults = Vec::new();
@@ -231,8 +231,8 @@ pub fn syscall_faults(calls: &[Syscall], dir: &Path) -> Vec<Fault> {
     places.into_iter().flat_map(with_errors).collect()
 }
 
-/// Shuffles the cases by the seed, interleaving samples and fault types. Frequently repeated calls tend to come late,
-/// since they would otherwise dominate a short run.
+/// Shuffles the cases by the seed, interleaving samples and fault types. Faults in frequently repeated system
+/// calls tend to come late, since they would otherwise dominate a short run.
 #[must_use]
 pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
     let lot = |case: &Case| {
@@ -315,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn call_numbering_matches_strace() {
+    fn syscall_numbering_matches_strace() {
         let trace = r#"
 1 1.0 openat(AT_FDCWD</n>, "/n/db/mark", O_RDONLY) = 3</n/db/mark> <0.1>
 1 1.0 openat(AT_FDCWD</n>, "/n/dbx", O_RDONLY) = 4</n/dbx> <0.1>
@@ -351,7 +351,7 @@ mod tests {
     }
 
     #[test]
-    fn name_selects_one_case_and_wildcard_several() {
+    fn cases_are_selected_by_name_or_wildcard() {
         assert!(matches_glob("lone:cut:tables/1", "lone:cut:tables/1"));
         assert!(!matches_glob("lone:cut:tables/1", "lone:cut:tables/12"));
         assert!(matches_glob("*:cut:*/12", "lone:cut:tables/12"));

@@ -31,7 +31,7 @@ const CORRUPTION_KEYWORDS: [&str; 8] = [
     "may have lost",
 ];
 
-/// The observed behaviour in one case.
+/// How the node behaved in one fault injection case.
 #[derive(Debug, Clone, Default)]
 pub struct Observation {
     /// Each attempt to start the node, in order.
@@ -40,7 +40,7 @@ pub struct Observation {
     pub fault_happened: bool,
     /// Names in the quarantine directory (`aside/`) at the end.
     pub quarantined: Vec<String>,
-    /// Tables and journals that are neither in place nor in the quarantine directory at the end, or the stray file if
+    /// SST and WAL files that are neither in place nor in the quarantine directory at the end, or the stray file if
     /// it is no longer in place.
     pub lost: Vec<PathBuf>,
     /// True if the fault corrupted a table that is still in place at the end.
@@ -54,7 +54,7 @@ pub struct Observation {
 /// One start of a node.
 #[derive(Debug, Clone)]
 pub struct StartAttempt {
-    /// What the node served at the end.
+    /// The data that the node served at the end of this start attempt.
     pub served: ServedData,
     /// Whether the process exited.
     pub end: ProcessOutcome,
@@ -65,9 +65,9 @@ pub struct StartAttempt {
 /// The data that a node serves. The strings describe the first or last failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ServedData {
-    /// All configs, their history and the audit log. The node also accepts writes.
+    /// The node serves all configs, their history and the audit log, and accepts writes.
     Everything,
-    /// All configs. Other requests get an error.
+    /// The node serves all configs, but other requests fail.
     Configs(String),
     /// A config request got an error or no response.
     Nothing(String),
@@ -75,7 +75,7 @@ pub enum ServedData {
     Wrong(String),
 }
 
-/// The state of a process.
+/// Whether the server process kept running, exited or hung.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessOutcome {
     /// The process ran for the entire observation period.
@@ -93,9 +93,9 @@ pub struct Inspection {
     pub has_exited: bool,
     /// Output of the command.
     pub output: String,
-    /// True if a table in use is corrupt.
+    /// Whether a live SST file is corrupt, so that `recover inspect` must report it.
     pub must_find: bool,
-    /// Tables and journals that the command deleted.
+    /// SST and WAL files that the command deleted.
     pub lost: Vec<PathBuf>,
 }
 
@@ -141,7 +141,7 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
             check_transient_fault(&name, is_stray, seen, first, last)
         }
         Fault::Failing(place, (_, text)) => {
-            // A failed write can leave a partial batch, which the next start truncates from the journal.
+            // A failed write can leave a partial batch, which the next start truncates from the WAL file.
             let is_torn = |aside: &str| place.call.contains("write") && is_journal_tail(aside);
             check_transient_fault(text, is_torn, seen, first, last)
         }
@@ -188,10 +188,10 @@ fn check_transient_fault(
         ));
     }
     match first.end {
-        ProcessOutcome::Running if seen.fault_happened => Ok("served despite the fault"),
-        ProcessOutcome::Running => Ok("the system call was not made"),
+        ProcessOutcome::Running if seen.fault_happened => Ok("the node served requests despite the fault"),
+        ProcessOutcome::Running => Ok("the node never made the system call selected to fail"),
         _ if non_info_lines(&first.output).any(|line| line.contains(cause)) => {
-            Ok("reported the cause, served afterwards")
+            Ok("the node reported the startup error, and served after a restart")
         }
         _ => Err(format!("the startup error does not mention \"{cause}\": {first}")),
     }
@@ -200,7 +200,7 @@ fn check_transient_fault(
 fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
     if last.end != ProcessOutcome::Running || last.served != ServedData::Everything {
         return Err(format!(
-            "the member has not recovered at start {}: {last}",
+            "the member has not recovered after {} starts: {last}",
             seen.starts.len()
         ));
     }
@@ -208,7 +208,7 @@ fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str,
         return Err(format!("the member still has the corrupt table: {last}"));
     }
     Ok(if seen.starts.len() > 1 {
-        "recovered after a restart"
+        "the node recovered after a restart"
     } else {
         "healed"
     })
@@ -236,7 +236,7 @@ fn check_single_node(
         .collect();
     if !lost.is_empty() {
         return Err(format!(
-            "{lost:?} were deleted, without a copy in aside/: {}",
+            "files {lost:?} were deleted instead of quarantined in aside/: {}",
             seen.starts[0]
         ));
     }
@@ -260,13 +260,13 @@ fn check_single_node(
                 "the node refuses to serve, but does not report the cause: {last}"
             ));
         }
-        return Ok("refused to serve and deleted nothing");
+        return Ok("the node refused to serve, and deleted no files");
     }
     let is_named = seen.starts.iter().any(|start| reports_corruption(&start.output));
     match (&last.served, seen.damaged_table_stays) {
         (ServedData::Everything, false) => Ok("served all data"),
         _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
-        _ => Ok("served all configs and reported the corruption"),
+        _ => Ok("the node served all configs and reported the corruption"),
     }
 }
 

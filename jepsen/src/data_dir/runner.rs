@@ -22,21 +22,21 @@ use crate::strace;
 /// Maximum number of starts per case. A node may exit to repair itself, because its supervisor restarts it.
 const STARTS_MAX: usize = 3;
 
-/// Runs cases on one sample, one at a time.
+/// Runs fault cases sequentially on one sample data directory.
 #[derive(Debug)]
 pub struct CaseRunner {
     sample: SampleDataDirs,
     timeout: Duration,
     node: Node,
     others: Vec<Node>,
-    /// The configs of the sample, and those that were acknowledged during the case.
+    /// Expected responses for the initial configs, and for those published during the test case.
     configs: Vec<ExpectedResponse>,
-    /// Tables and journals that are also removed when a node starts with the intact directory.
+    /// SST and WAL files that are also removed when a node starts with the intact directory.
     obsolete: Vec<PathBuf>,
 }
 
 impl CaseRunner {
-    /// Runs the sample without a fault: the node must serve all data.
+    /// Creates a runner, after checking that the node serves all data from the intact directory.
     pub async fn new(sample: SampleDataDirs, timeout: Duration) -> anyhow::Result<Self> {
         let mut bench = Self {
             node: Node::new(sample.spec.clone()),
@@ -88,7 +88,7 @@ impl CaseRunner {
         Ok(faults)
     }
 
-    /// Restores the sample, injects the fault, and observes the node.
+    /// Restores the sample data directory, injects the fault, and observes the node.
     pub async fn run_case(&mut self, case: &Case, seed: u64) -> anyhow::Result<Observation> {
         let mut image = self.sample.image().clone();
         let mut seen = match &case.fault {
@@ -134,7 +134,7 @@ impl CaseRunner {
                 unprivileged_wrapper().unwrap_or_default()
             }
             Fault::Stray(path) => {
-                fs::write(self.data_dir().join(path), "not a file of the server\n")?;
+                fs::write(self.data_dir().join(path), "stray file created by the test\n")?;
                 Vec::new()
             }
             Fault::Failing(place, (error, _)) => {
@@ -299,7 +299,7 @@ impl CaseRunner {
         }
     }
 
-    /// Reads everything once, and publishes a config.
+    /// Sends every recorded read request once, and publishes a config, to see what the node serves.
     async fn probe(&mut self, client: &mut Client) -> ServedData {
         // A member may lag until it reports that it is healthy.
         if !self.others.is_empty() {

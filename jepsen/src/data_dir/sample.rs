@@ -23,17 +23,18 @@ pub const AUDIT_TEXT: &str = "config.publish";
 
 const CONFIG_COUNT: usize = 5;
 
-/// Size of an old version. It exceeds a table block, and all old versions together are enough for the log to write a
-/// table.
+/// Size of an old config version. It exceeds an SST block, and all old versions together make the log flush
+/// an SST file.
 const OLD_VERSION_BYTES: usize = 20_000;
 
 /// Number of small writes, whose audit rows fill several blocks.
 const AUDITED_WRITES: usize = 200;
 
-/// Maximum number of megabytes to write until the log is compacted and has several journals.
+/// Maximum number of megabytes to write until the log is compacted and has several WAL files.
 const MEGABYTES_MAX: usize = 250;
 
-/// Offset of the synced log index in each of the two slots of the sync mark (`docs/internals/storage-format.md`).
+/// Offset of the synced log index in each of the two slots of the log checkpoint file
+/// (`docs/internals/storage-format.md`).
 const SYNCED_INDEX_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
@@ -42,14 +43,14 @@ const SETTINGS: [(&str, &str); 2] = [
     ("RNACOS_CONFIG_HISTORY_MAX", "6"),
 ];
 
-/// The kinds of samples.
+/// The kinds of data directory into which faults are injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum SampleKind {
     /// A single node that was stopped gracefully. Its log is complete, so it can rebuild the state.
     Lone,
     /// One of three nodes, stopped gracefully, with a complete log.
     Member,
-    /// A single node that was killed. Its log is compacted and has several journals. These cases take longer.
+    /// A single node that was killed. Its log is compacted and has several WAL files. These cases take longer.
     LoneCut,
     /// One of three nodes, killed, with a compacted log.
     MemberCut,
@@ -79,7 +80,7 @@ pub struct ExpectedResponse {
 }
 
 impl ExpectedResponse {
-    /// The request for a config with this content.
+    /// Returns the request for a config, and the expected response with this content.
     #[must_use]
     pub fn config(key: &str, content: &str) -> Self {
         let (status, body) = (200, content.to_owned());
@@ -115,7 +116,7 @@ impl SampleDataDirs {
         let mut client = Client::new(spec.address(), START_TIMEOUT);
         write_old_data(&mut client).await?;
         wait_for_log_table(&spec.data).await?;
-        // Each shutdown flushes another state table.
+        // Each shutdown flushes another SST file of the state database.
         for round in ["second", "present"] {
             stop(&mut cluster).await?;
             cluster.repair(START_TIMEOUT).await?;
@@ -128,7 +129,7 @@ impl SampleDataDirs {
         if is_cut {
             write_until_compacted(&mut client, &spec.data).await?;
         }
-        publish(&mut client, &key(CONFIG_COUNT), "this text is removed").await?;
+        publish(&mut client, &key(CONFIG_COUNT), "content of a config that will be deleted").await?;
         let removed = client.remove(&key(CONFIG_COUNT)).await;
         anyhow::ensure!(removed.is_done(), "failed to delete a config: {removed:?}");
         cluster.wait_until_converged(HEAL_TIMEOUT).await?;
@@ -173,7 +174,7 @@ impl fmt::Display for SampleDataDirs {
         };
         write!(
             f,
-            "{} files; {} state tables, {} log tables and {} log journals",
+            "{} files; {} state SST files, {} log SST files and {} WAL files",
             self.image.files.len(),
             count("state", is_table),
             count("wal", is_table),
@@ -222,7 +223,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits for the log to flush a table, which it does after ten seconds without writes.
+/// Waits for the log database to flush an SST file, which it does after ten seconds without writes.
 async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     // Keyspace 0 is the list of keyspaces, which always has tables.
@@ -230,7 +231,7 @@ async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
     while image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
             Instant::now() < deadline,
-            "the log of an idle node was not flushed to a table"
+            "the log of an idle node was not flushed to an SST file"
         );
         sleep(POLL_INTERVAL * 10).await;
     }

@@ -1,7 +1,7 @@
-//! Checks of CLI commands that compare before writing, and of commands that rescue data.
+//! Checks CLI commands that skip unchanged writes, and commands that save data (`config pull`, `backup`).
 //!
-//! Each comparing command resets an item to its value from before the condition. On a stale node this looks like a
-//! no-op. If the command reports success, the ledger expects that value on all nodes at the end.
+//! Each writing command resets an item to its value from before the fault. On a stale node this looks like a
+//! no-op. If the command reports success, all nodes must have that value at the end.
 
 use std::fs;
 use std::io::Write as _;
@@ -56,7 +56,7 @@ impl Case {
         format!("198.51.100.{}", 100 + self.node * 10 + self.command as usize)
     }
 
-    /// Sets the item to its original value from before the condition, or to the changed value.
+    /// Sets the config or instance to its original value from before the fault, or to its changed value.
     async fn set_item(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
         let content = match self.command {
             CommandKind::TakeOut => return self.set_instance_enabled(trial, admin, !is_original).await,
@@ -85,7 +85,7 @@ impl Case {
         )
     }
 
-    /// Sets the item, and writes the input of the command to the directory of its node.
+    /// Initializes the config or instance, and writes the CLI command's input to the node's directory.
     async fn prepare(self, trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
         let (name, input) = (self.name(), bed.spec(self.node).directory.join(self.name()));
         if matches!(self.command, CommandKind::TakeOut | CommandKind::PutBack) {
@@ -114,7 +114,7 @@ impl Case {
                     history
                         .first()
                         .and_then(|row| row["id"].as_str())
-                        .context("the history contains no version")?,
+                        .context("the config history contains no version")?,
                 )?;
             }
             CommandKind::Import => {
@@ -181,7 +181,7 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
 pub(super) async fn write_missed_changes(trial: &Trial, bed: &Testbed, admin: &Session) {
     let change = |case: Case| {
         trial.attempt(
-            "change on the majority",
+            "write through the healthy majority of nodes",
             trial.condition.accepts_writes_between_phases(),
             move || case.set_item(trial, admin, false),
         )

@@ -15,11 +15,11 @@ const YEAR_SECONDS: i64 = 365 * 86_400;
 /// A type of partial cluster failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Condition {
-    /// A follower is below its disk reserve.
+    /// A follower's free disk space is below the reserve.
     FollowerLow,
-    /// The leader is below its disk reserve.
+    /// The leader's free disk space is below the reserve.
     LeaderLow,
-    /// All nodes are below their disk reserve.
+    /// Free disk space is below the reserve on all nodes.
     AllLow,
     /// The disk of a follower completes no writes.
     FollowerStalled,
@@ -124,7 +124,7 @@ impl Condition {
         self.node_count() > 1 && self != Self::OldCopy
     }
 
-    /// The state that a node must reach.
+    /// The replica state that a node must report under this degraded condition.
     pub(super) fn expected_state(self, is_affected: bool) -> ReplicaState {
         match self {
             Self::NoMajority => ReplicaState::Isolated,
@@ -139,7 +139,7 @@ impl Condition {
         }
     }
 
-    /// Applies the first phase of the condition, before the writes that the affected node misses.
+    /// Injects the first part of the fault, before the writes that the affected node will miss.
     pub(super) async fn begin(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
@@ -170,7 +170,7 @@ impl Condition {
         Ok(())
     }
 
-    /// Applies the second phase of the condition, after the writes that the affected node misses.
+    /// Injects the rest of the fault, after the writes that the affected node misses.
     pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
@@ -186,7 +186,7 @@ impl Condition {
         bed.start_stopped_nodes()
     }
 
-    /// Removes the cause of the condition. Only the case of two corrupt members needs additional repair.
+    /// Heals the injected fault. Only the case of two corrupt members needs additional repair.
     pub(super) async fn end(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,

@@ -13,7 +13,7 @@ use super::runner::{Target, Trial};
 use super::session::Session;
 use super::testbed::DNS_PORT;
 
-/// Services with a persistent instance registered before the condition and during it, respectively.
+/// Services with a persistent instance registered before the fault and during it, respectively.
 const EARLY_SERVICE: &str = "early";
 const LATE_SERVICE: &str = "late";
 const ADDRESS: &str = "198.51.100.250";

@@ -10,9 +10,9 @@ use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
-/// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] under the condition.
+/// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] during the fault.
 pub(super) const CHANGED_CONFIG: &str = "changed";
-/// A config that is created under the condition.
+/// A config that is created during the fault.
 pub(super) const CREATED_CONFIG: &str = "created";
 /// A config that never exists.
 pub(super) const MISSING_CONFIG: &str = "missing";
@@ -32,7 +32,7 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
     trial.ledger.write(admin, CHANGED_CONFIG, Some(OLD_CONTENT)).await
 }
 
-/// Performs the writes that the affected node misses.
+/// Writes configs during the fault, so that the degraded node misses them.
 pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
     let mut rng = loadtest::content::SeededRng::new(1);
     let large: String = (0..LARGE_BYTES / 8)
@@ -46,7 +46,7 @@ pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
         let publish = || trial.ledger.write(admin, key, Some(content));
         trial
             .attempt(
-                "publish on the majority",
+                "publish through the healthy majority of nodes",
                 trial.condition.accepts_writes_between_phases(),
                 publish,
             )

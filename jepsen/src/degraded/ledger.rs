@@ -1,4 +1,4 @@
-//! Tracks the past and possible current values of each item, based on the responses to all writes.
+//! Tracks the past and possible current values of each config and service, based on the responses to all writes.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -6,7 +6,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use super::session::Session;
 use crate::api::Outcome;
 
-/// An item in the replicated state.
+/// A config or service whose value the test tracks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum Item {
     /// A config, with its content as the value.
@@ -28,7 +28,7 @@ impl Item {
     }
 }
 
-/// The possible values of an item. An item that was never written is absent.
+/// The values that a read of a config or service may return. It is absent if it was never written.
 #[derive(Clone, Debug, Default)]
 pub(super) struct PossibleValues {
     acknowledged: Option<String>,
@@ -83,7 +83,7 @@ impl Ledger {
         self.items().get(item).cloned().unwrap_or_default()
     }
 
-    /// Checks that a node has the current value of every item.
+    /// Checks that a node has the current value of every tracked config and service.
     pub(super) async fn verify(&self, session: &Session) -> anyhow::Result<()> {
         let items = self.items().clone();
         for (item, values) in items {

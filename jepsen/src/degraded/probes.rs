@@ -1,4 +1,4 @@
-//! Health reporting: the metric, the probes and `cluster status`.
+//! Checks how a degraded node reports its health: in metrics, health probes and `cluster status`.
 
 use std::time::Duration;
 

@@ -30,7 +30,7 @@ pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Stops the two running nodes, and flips a bit in the state of each.
+/// Stops the two running nodes, and flips a bit in each node's state database.
 pub(super) async fn corrupt_other_nodes(bed: &mut Testbed) -> anyhow::Result<()> {
     let others: Vec<usize> = bed.nodes().filter(|node| *node != bed.affected).collect();
     for node in &others {

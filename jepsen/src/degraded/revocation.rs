@@ -66,7 +66,7 @@ impl Revocation {
         Ok(revocation)
     }
 
-    /// Returns whether both revocations were acknowledged.
+    /// Revokes the user's access and the API token. Returns whether both changes were acknowledged.
     pub(super) async fn revoke(&self, trial: &Trial, admin: &Session) -> bool {
         for (path, parameters) in [(TOKENS_PATH, &TOKEN[..]), GRANTS[self.grant]] {
             let delete = || admin.request_ok("DELETE", path, parameters);
@@ -126,5 +126,5 @@ pub(super) fn check_forbidden_write(trial: &Trial, key: &str, is_acknowledged: b
         true => Err(anyhow::anyhow!("{key} was acknowledged")),
         false => Ok(()),
     };
-    trial.check("write after a revocation", verdict);
+    trial.check("write with revoked credentials", verdict);
 }

@@ -1,4 +1,4 @@
-//! Runs one condition on one cluster, and collects the results.
+//! Tests one degraded condition on one cluster, and collects the results.
 
 use std::path::Path;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -20,10 +20,10 @@ use super::{Condition, Plan, commands, dns, http, probes};
 
 /// Time within which an operation must succeed on a node where it should be available.
 pub(super) const AVAILABILITY_TIMEOUT: Duration = Duration::from_secs(30);
-/// Time within which all nodes and clients must recover after the condition ends.
+/// Time within which all nodes and clients must recover after the fault is healed.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
-/// The result of a trial.
+/// The result of testing one degraded condition.
 #[derive(Debug)]
 pub(super) struct TrialResult {
     pub(super) checks: usize,
@@ -31,7 +31,7 @@ pub(super) struct TrialResult {
     pub(super) recovery: Duration,
 }
 
-/// State shared by all operations of a trial.
+/// State shared by all checks of one degraded condition.
 #[derive(Debug)]
 pub(super) struct Trial {
     pub(super) condition: Condition,
@@ -89,7 +89,7 @@ pub(super) async fn run(
         checks: AtomicUsize::new(0),
         violations: Mutex::default(),
     };
-    // The unaffected node, if there is one.
+    // Write through a node that the fault does not affect, if there is one.
     let writer = bed.spec((bed.affected + 1) % condition.node_count()).clone();
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
     http::prepare(&trial, &bed, &admin).await?;

@@ -14,7 +14,7 @@ use super::session::{Session, retry};
 use super::testbed::{Template, Testbed};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
-/// Configs with a scheduled release: one is due during the condition, the other after the trial.
+/// Configs with a scheduled release: one is due during the fault, the other after the test.
 const DUE_RELEASE: (&str, Duration) = ("release-soon", Duration::from_secs(8));
 const FUTURE_RELEASE: (&str, Duration) = ("release-tonight", Duration::from_secs(12 * 3_600));
 
@@ -107,7 +107,7 @@ impl ScheduledJobs {
         Ok(())
     }
 
-    /// Checks that the backups of the other cluster still exist, and that each node has a valid backup.
+    /// Checks that backup rotation kept another cluster's backups, and that each node has a valid backup.
     pub(super) async fn verify_backups(&self, bed: &Testbed) -> anyhow::Result<()> {
         let directory = bed.directory.join("backups");
         let (foreign, own): (Vec<_>, Vec<_>) = list_backups(&directory)?

@@ -18,7 +18,7 @@ use crate::sdk::{SDKS, SdkProcess};
 
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
-/// The client that is configured with all nodes.
+/// Name of the SDK client that is configured with the addresses of all nodes.
 const ALL_NODES_CLIENT: &str = "roaming";
 /// The client of the revoked user. It connects only to the affected node.
 const REVOKED_USER_CLIENT: &str = "revoked";
@@ -101,7 +101,7 @@ impl Applications {
         if targets.iter().any(|target| target.state == ReplicaState::Lagging) {
             for sdk in &self.sdks {
                 trial
-                    .attempt("moving away from a lagging node", true, async || {
+                    .attempt("SDK failover from a lagging node", true, async || {
                         check_notified(trial, sdk, ALL_NODES_CLIENT)
                     })
                     .await;
@@ -170,14 +170,14 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
         };
         let values = trial.ledger.values(&Item::config(key));
         let is_current = is_served && target.state == ReplicaState::Current;
-        if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
+        if let Some(found) = trial.attempt("config read through an SDK", is_current, get).await {
             // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
                     true => Ok(()),
                     false => Err(anyhow::anyhow!("{} {client} got {found:?} for {key}", sdk.name)),
                 };
-            trial.check("read with an SDK", verdict);
+            trial.check("config read through an SDK", verdict);
         }
     };
     let change = async |verb: &str, content: Option<&str>| {
@@ -190,7 +190,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
             )
         };
         trial
-            .attempt("write with an SDK", is_served && target.is_writable, attempt)
+            .attempt("config write through an SDK", is_served && target.is_writable, attempt)
             .await;
     };
     let keep_instances = async || {
@@ -211,7 +211,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
         change("publish", Some(NEW_CONTENT)),
         change("delete", None),
         trial.attempt(
-            "instances of an SDK",
+            "instance registration through an SDK",
             is_served && target.state != ReplicaState::Starting,
             keep_instances
         ),

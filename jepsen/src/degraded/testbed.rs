@@ -24,7 +24,7 @@ const VOLUME_BYTES: u64 = 200 << 20;
 const LOW_FREE_BYTES: u64 = 16 << 20;
 const FILLER_FILE: &str = "filler";
 
-/// Initial data of all trials.
+/// Backups from which the cluster of each test is initialized.
 #[derive(Debug)]
 pub(super) struct Template {
     server: PathBuf,
@@ -65,19 +65,19 @@ impl Template {
     }
 }
 
-/// The cluster of one trial. Nodes are identified by index.
+/// The cluster on which one degraded condition is tested. Nodes are identified by index.
 #[derive(Debug)]
 pub(super) struct Testbed {
     pub(super) cluster: Cluster,
     pub(super) directory: PathBuf,
-    /// The node that the condition affects.
+    /// Index of the node into which the fault is injected.
     pub(super) affected: usize,
     /// The initial leader.
     pub(super) leader: usize,
     network: Network,
     cuts: Vec<(usize, usize)>,
     volumes: Vec<SmallVolume>,
-    /// The disk of the affected node, if the condition stalls it.
+    /// The disk of the affected node, if the fault is a stalled disk.
     disk: Option<Disk>,
     is_frozen: bool,
 }
@@ -141,7 +141,7 @@ impl Testbed {
         bed.run_admin_command(0, &["restore", &template.backup.to_string_lossy()])
             .await?
             .require_success()?;
-        // With this file, a restored node waits 15 s for clients of the old cluster.
+        // Delete the `naming` file, which would make the restored node wait 15 s for the old cluster's clients.
         fs::remove_file(bed.data_dir(0).join("naming"))?;
         bed.start_stopped_nodes()?;
         bed.wait_until_healthy().await?;

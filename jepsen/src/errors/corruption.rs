@@ -20,9 +20,9 @@ const WRITES: usize = 200;
 /// Keywords that the message must contain: a term for corruption, and the command that inspects it.
 const EXPECTED_KEYWORDS: [&str; 2] = ["rnacos recover", "damage|corrupt|suspect|checksum"];
 
-/// Writes configs, kills the node, corrupts one byte in the middle of the journal, and restarts the node. The node must
-/// either fail to start or reject writes, and must name the recovery command. It must never serve a truncated log as if
-/// it were complete.
+/// Writes configs, kills the node, corrupts one byte in the middle of the WAL file, and restarts the node.
+/// The node must either fail to start or reject writes, and must name the recovery command. It must never
+/// serve a truncated log as if it were complete.
 pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     let mut node = ground.node("node", 1)?;
     node.start()?;
@@ -109,7 +109,7 @@ fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
         .with_context(|| format!("no journal in {}", wal.display()))
 }
 
-/// Returns the used length of a journal. Journal files are preallocated, and everything after the last non-zero byte is
+/// Returns the used length of a WAL file. WAL files are preallocated, and everything after the last non-zero byte is
 /// unused.
 fn used_bytes(bytes: &[u8]) -> usize {
     bytes

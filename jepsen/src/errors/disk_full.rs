@@ -1,4 +1,4 @@
-//! A disk that becomes nearly full and is then freed again.
+//! Tests a node whose disk becomes nearly full and is then freed again.
 
 use std::fs::{self, File};
 use std::io::Write as _;

@@ -54,7 +54,7 @@ pub(super) struct AttackContext {
     pub(super) until: Instant,
     /// Number of connections that send nothing.
     pub(super) idle_connections: usize,
-    /// A config that changes continuously.
+    /// Data ID of a config that is republished continuously.
     pub(super) busy_key: String,
     pub(super) done: Arc<AtomicU64>,
 }

@@ -66,7 +66,7 @@ impl AttackContext {
         );
         for _ in 0..5 {
             for request in [&too_large, &large] {
-                // The outcome does not matter.
+                // Ignore the response: this request only generates load.
                 let _refused = timeout(SDK_TIMEOUT, sdk.send_request(request)).await;
                 self.count_attempts(1);
             }
@@ -126,7 +126,7 @@ impl AttackContext {
     }
 }
 
-/// An instance of a batch.
+/// Builds one instance for a batch registration.
 fn instance(number: usize) -> Instance<'static> {
     let (high, low) = (number / 60_000, number % 60_000);
     Instance {

@@ -27,12 +27,12 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
 
-/// Names of the cases.
+/// Names of the overload test cases.
 pub const CASES: [&str; 5] = ["reads", "writes", "leak", "storm", "proxy"];
 
 const CORES_PER_NODE: f64 = 0.4;
 const PASSWORD: &str = "correct-horse-9";
-/// Number of connections in a flood.
+/// Number of connections in a request flood.
 const FLOOD_CONNECTIONS: &str = "2000";
 /// Connection limit in the connection leak case.
 const CONNECTIONS_MAX: usize = 120;
@@ -42,22 +42,22 @@ const PROXY_ADDRESS: &str = "127.0.66.200";
 /// Timeout for a client to be served during the reconnect storm.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Parameters of a case.
+/// Parameters of an overload test case.
 #[derive(Clone, Debug)]
 pub struct Plan {
     /// One of [`CASES`].
     pub case: String,
     /// Directory of the built SDKs.
     pub sdks: PathBuf,
-    /// Duration of a flood.
+    /// Duration of a request flood.
     pub flood_duration: Duration,
-    /// Number of clients in the storm.
+    /// Number of clients in the reconnect storm.
     pub clients: u32,
     /// Maximum p99 latency of the SDK probes during a flood.
     pub p99_max: Duration,
 }
 
-/// State shared by the cases.
+/// Cluster, SDK clients and report of an overload test.
 struct OverloadContext<'a> {
     plan: &'a Plan,
     dir: &'a Path,
@@ -68,7 +68,7 @@ struct OverloadContext<'a> {
     report: Report,
 }
 
-/// Runs one case.
+/// Runs one overload test case on a new three-node cluster.
 pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
     let shares = [
         CpuQuota::new(CORES_PER_NODE)?,
@@ -277,7 +277,7 @@ impl<'a> OverloadContext<'a> {
         let connected = new.iter().filter(|sdk| matches!(sdk, Ok(Ok(_)))).count();
         self.report.add_measurement("leaked clients", clients);
         self.report.add_measurement(
-            "new applications that connect",
+            "new applications that connected despite the connection leak",
             format!("{connected} of {}", new.len()),
         );
         self.require(connected == new.len(), || {
@@ -335,9 +335,9 @@ impl<'a> OverloadContext<'a> {
         let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
             .add_measurement("client CPU time", format!("{generated:.1?}"));
-        self.require(returning.is_empty(), || "some clients were not served".to_owned());
+        self.require(returning.is_empty(), || "some clients were not served during the reconnect storm".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
-            "the reconnect storm took more than 1.5 times its CPU time".to_owned()
+            "the reconnect storm lasted more than 1.5 times as long as the nodes' CPU work required".to_owned()
         });
         Ok(())
     }
@@ -382,7 +382,7 @@ impl<'a> OverloadContext<'a> {
                 format!("{time:.1?}, at least {least} of {all}"),
             );
             self.require(time <= Duration::from_secs(1), || {
-                format!("{name} had an incomplete list for {time:.1?}")
+                format!("subscriber {name} had an incomplete instance list for {time:.1?}")
             });
         }
         Ok(())

@@ -11,7 +11,7 @@ use crate::api::GROUP;
 use crate::sdk::SdkProcess;
 use crate::verdict::Durations;
 
-/// Pause between two rounds.
+/// Delay between two publish-and-read rounds of an SDK client.
 const ROUND_INTERVAL: Duration = Duration::from_millis(40);
 /// Number of configs, used round-robin. The Go SDK rate-limits reads of one config to a few per second.
 const CONFIGS: u64 = 20;

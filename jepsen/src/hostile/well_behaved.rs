@@ -19,7 +19,7 @@ use crate::verdict::Durations;
 
 /// Timeout of requests in SDKs.
 pub(super) const SDK_TIMEOUT: Duration = Duration::from_secs(3);
-/// Pause of a client between two rounds.
+/// Delay between two request rounds of a well-behaved client.
 pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Latencies and errors that a client observed.
@@ -30,7 +30,7 @@ pub(super) struct ClientResults {
     pub(super) errors: Vec<String>,
 }
 
-/// Data shared by all clients of one kind.
+/// Records the latencies and errors of all well-behaved clients of one type.
 #[derive(Debug, Default)]
 pub(super) struct ClientRecorder {
     results: Mutex<ClientResults>,

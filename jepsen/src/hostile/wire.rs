@@ -174,7 +174,7 @@ pub(super) fn encode_headers(stream: u32, path: &str, headers: &[(&str, &str)], 
         let last = if pieces.peek().is_none() { END_HEADERS } else { 0 };
         let flags = last | if kind == HEADERS { ends } else { 0 };
         bytes.extend(encode_http2_frame(kind, flags, stream, piece));
-        // The rest follows in CONTINUATION frames.
+        // The rest of the header block follows in CONTINUATION frames.
         kind = 9;
     }
     bytes

@@ -125,7 +125,7 @@ impl Applications {
         }
     }
 
-    /// Waits until every node lists every application. From then on each list must be complete.
+    /// Waits until every node lists every application. From then on each instance list must be complete.
     pub(super) async fn wait_until_listed(&self, timeout: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + timeout;
         for address in &self.shared.addresses {
@@ -196,7 +196,7 @@ fn list_target(token: &str) -> String {
     format!("{INSTANCE_PATH}/list?{query}")
 }
 
-/// The instances that are missing from a list.
+/// Returns the applications whose instances are missing from an instance list.
 fn missing_instances(body: &str) -> Vec<u32> {
     let listed = InstanceList::parse(body.as_bytes()).map(|listed| listed.instances());
     let listed = listed.unwrap_or_default();

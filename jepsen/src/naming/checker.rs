@@ -22,9 +22,9 @@
 //!   client are kept for the grace period.
 //! - **Empty lists.** If a service had several instances when a node died, the node must not list the service as empty
 //!   after its restart, even if all nodes had died. SDKs would drop all providers. The node may return 503 instead.
-//! - **Stamps.** On one node the version stamp of a service never decreases, even across a restart, and increases with
-//!   every change. Lists and pushes with the same stamp have the same content. Stamps pushed over one connection never
-//!   decrease.
+//! - **Timestamps.** On one node the timestamp of a service never decreases, even across a restart, and
+//!   increases with every change. Lists and pushes with the same timestamp have the same content. Timestamps
+//!   pushed over one connection never decrease.
 //! - **Availability.** A running node responds to every registration, heartbeat, deregistration and list query within
 //!   the client's timeout, even during a partition. Exceptions: nodes that are stopping, starting or paused.
 
@@ -38,7 +38,7 @@ use super::record::{
 /// Fault-free time after which all nodes have received all changes.
 pub const QUIET_PERIOD: Micros = 5 * SECOND;
 
-/// Time for which nodes keep the records of a lost node.
+/// How long nodes keep the instances owned by a failed node.
 pub const LOST_NODE_GRACE_PERIOD: Micros = 45 * SECOND;
 
 /// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
@@ -55,7 +55,7 @@ const REPLICATION_WINDOW: Micros = 2 * SECOND;
 /// late on a busy machine.
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
-/// Minimum timeout of registrations that are checked for losses.
+/// Minimum heartbeat timeout of the instances that are checked for going missing.
 const CHECKED_TIMEOUT_MIN: Micros = 20 * SECOND;
 
 /// Time that clients need to re-register after all nodes were started. Until then the nodes must return the last known
@@ -73,12 +73,12 @@ const RESUME_SLACK: Micros = SECOND;
 /// differ by milliseconds, since each counts whole milliseconds from its own start.
 const CLOCK_SKEW_MAX: Micros = 50_000;
 
-/// Results of the check.
+/// Violations that the naming checker found, and how much it checked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Violated guarantees.
     pub violations: Vec<String>,
-    /// Number of lists that were checked for a lost instance.
+    /// Number of instance lists that were checked for a missing live instance.
     pub presence_checks: usize,
     /// Number of lists that were checked for an instance that should no longer exist.
     pub absence_checks: usize,
@@ -86,7 +86,7 @@ pub struct Findings {
     pub isolated_requests: BTreeMap<RequestKind, usize>,
 }
 
-/// A registration that is checked for losses.
+/// A registration whose instance must appear in instance lists.
 struct CheckedRegistration<'r> {
     registration: &'r Registration,
     acknowledged: Micros,
@@ -94,7 +94,7 @@ struct CheckedRegistration<'r> {
     until: Micros,
 }
 
-/// Applies all rules to the record. The lists at the end of a run are checked during the run instead.
+/// Checks the recorded history against all naming invariants. The final instance lists are checked separately.
 #[must_use]
 pub fn check(record: &RunRecord, nodes: usize) -> Findings {
     let problems = FaultPeriods::new(&record.faults, &record.seen);
@@ -161,8 +161,8 @@ fn check_losses(
                 findings.presence_checks += 1;
                 if !shows {
                     findings.violations.push(format!(
-                        "loss: node {} did not list instance {} of service {service} at {}, registered as {} over \
-                         {:?} at {} and never ended{}",
+                        "missing instance: node {} did not list instance {} of service {service} at {}, registered \
+                         as {} over {:?} at {} and never ended{}",
                         node + 1,
                         judged.registration.instance,
                         format_seconds(seen.asked),
@@ -193,8 +193,8 @@ fn check_losses(
         let all_knew = taught <= end.asked && !problems.was_any_node_dead(taught, end.asked);
         if all_knew && is_kept_alive(judged.registration, end.asked) {
             findings.violations.push(format!(
-                "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
-                 nodes knew the instance",
+                "missing instance: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, \
+                 although all nodes knew the instance",
                 node + 1,
                 judged.registration.instance,
                 format_seconds(end.asked)
@@ -241,7 +241,7 @@ fn check_empty_lists(
             continue;
         }
         findings.violations.push(format!(
-            "empty: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
+            "empty list: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
              {there} were registered when it died at {}",
             node + 1,
             format_seconds(empty.asked),
@@ -251,7 +251,7 @@ fn check_empty_lists(
     }
 }
 
-/// Prepares a registration for the check for losses. Returns `None` if it is exempt.
+/// Determines how long a registered instance must stay listed. Returns `None` if it is exempt from that check.
 fn checked_registration<'r>(
     record: &'r RunRecord,
     problems: &FaultPeriods,
@@ -381,12 +381,13 @@ fn check_stale_instances(
             }
             if shows && (again || too_late) {
                 let reason = if again {
-                    "had already removed it earlier"
+                    "the node had already removed the instance"
                 } else {
-                    "should have removed it by then"
+                    "the instance's removal deadline had passed"
                 };
                 findings.violations.push(format!(
-                    "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {reason}",
+                    "stale instance: node {} listed instance {} of service {service} at {}, which \
+                     ended at {}, and {reason}",
                     node + 1,
                     gone.instance,
                     format_seconds(seen.asked),
@@ -395,7 +396,8 @@ fn check_stale_instances(
                 break;
             }
             if !shows {
-                // Deaths of the node after this time are taken into account, so the latest time is sufficient.
+                // Keep only the latest time at which the node omitted the instance; later node crashes are
+                // handled separately.
                 forgotten = Some(seen.answered);
                 lacked_settled |= seen.asked >= settled;
             }
@@ -424,7 +426,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
             doubt.instance == life.instance && doubt.at + LATE_REQUEST_WINDOW >= end.asked && doubt.at <= to
         });
         // Another node may have handled a heartbeat just before. If the two nodes were disconnected, its record may
-        // have the higher stamp.
+        // have the higher timestamp.
         let hurried = life
             .answered
             .is_some_and(|answered| answered + CLOCK_SKEW_MAX > end.asked)
@@ -476,9 +478,9 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
     all
 }
 
-/// Checks the stamps of one service in the lists of one node.
+/// Checks the timestamps of one service in the instance lists of one node.
 fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
-    // Compare each list with the highest-stamped list that arrived before it was requested.
+    // Compare each instance list with the highest-timestamp list received before it was requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);
     let mut read = by_answer.iter().peekable();
@@ -493,7 +495,7 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
         let changed = seen.hosts != highest.hosts;
         if seen.stamp < highest.stamp || (changed && seen.stamp == highest.stamp) {
             findings.violations.push(format!(
-                "stamp: node {} returned service {service} with stamp {} at {}, after {} at {}{}",
+                "bad timestamp: node {} returned service {service} with timestamp {} at {}, after {} at {}{}",
                 node + 1,
                 seen.stamp,
                 format_seconds(seen.asked),
@@ -510,8 +512,8 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
     }
 }
 
-/// Checks that the stamps pushed over one connection never decrease, and that equal stamps from one node have equal
-/// content.
+/// Checks that the timestamps pushed over one connection never decrease, and that equal timestamps from one
+/// node have equal content.
 fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Findings) {
     let mut last: BTreeMap<(u32, u32), i64> = BTreeMap::new();
     let mut contents: BTreeMap<(usize, u32, i64), &ObservedList> = BTreeMap::new();
@@ -521,7 +523,7 @@ fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Find
             let before = last.insert((connection, seen.service), seen.stamp);
             if before.is_some_and(|before| before > seen.stamp) {
                 findings.violations.push(format!(
-                    "stamp: node {} pushed service {} with stamp {} at {} after {}",
+                    "bad timestamp: node {} pushed service {} with timestamp {} at {} after {}",
                     seen.node + 1,
                     seen.service,
                     seen.stamp,
@@ -536,7 +538,8 @@ fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Find
         let restarted = problems.was_dead(seen.node, first.asked, seen.answered);
         if first.hosts != seen.hosts && !restarted && reported.insert((seen.node, seen.service)) {
             findings.violations.push(format!(
-                "stamp: node {} returned service {} with stamp {} and two different lists, {:?} at {} and {:?} at {}",
+                "bad timestamp: node {} returned service {} with timestamp {} and two different lists, {:?} at {} \
+                 and {:?} at {}",
                 seen.node + 1,
                 seen.service,
                 seen.stamp,

@@ -45,13 +45,13 @@ pub const REGISTRATION_ID_KEY: &str = "keeper";
 /// Client types, assigned round-robin.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ClientKind {
-    /// HTTP. Uses the same node as long as it responds.
+    /// An HTTP client that uses the same node as long as it responds.
     Bound,
-    /// HTTP. Uses a different node for each request.
+    /// An HTTP client that uses a different node for each request.
     Roaming,
-    /// HTTP. Has a short timeout, occasionally dies, and uses a different node for each request.
+    /// An HTTP client with a short heartbeat timeout that occasionally crashes, and changes node for each request.
     Crashing,
-    /// gRPC. Occasionally switches nodes, dies or deregisters.
+    /// A gRPC client that occasionally switches nodes, crashes or deregisters.
     Connected,
 }
 
@@ -80,13 +80,13 @@ impl ClientKind {
 /// Data shared by all clients.
 #[derive(Debug)]
 pub struct SharedState {
-    /// Record of the run.
+    /// History of all requests and observed instance lists.
     pub log: Arc<SharedRunRecord>,
     /// HTTP addresses of the nodes, by index.
     pub addresses: Vec<SocketAddr>,
-    /// True once clients must bring their instance into its final state.
+    /// Set at the end of the run: each client must then leave its instance registered or removed for good.
     pub settle: AtomicBool,
-    /// Number of clients whose instance is in its final state.
+    /// Number of clients that have completed their final registration or deregistration.
     pub settled: AtomicUsize,
 }
 
@@ -163,7 +163,7 @@ pub(super) async fn stay_unregistered(world: &SharedState, rng: &mut SeededRng) 
     back || !world.is_settling()
 }
 
-/// Counts this client once its instance is in its final state.
+/// Counts this client as finished once it has completed its final registration or deregistration.
 pub(super) fn count_as_settled(world: &SharedState, counted: &mut bool) {
     if !std::mem::replace(counted, true) {
         world.settled.fetch_add(1, Ordering::Relaxed);

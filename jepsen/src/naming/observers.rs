@@ -27,7 +27,7 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 /// Interval at which a subscriber checks its connection.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The last list that each subscriber received, by node and service.
+/// The last instance list that each subscriber received, by node and service.
 pub type SubscriberLists = Arc<Mutex<BTreeMap<(usize, u32), Vec<ListedInstance>>>>;
 
 /// Counter that assigns a number to each subscriber connection.
@@ -80,7 +80,7 @@ pub async fn list_once(
     let outcome = client.send(&request).await;
     if connections > 0 && connections == client.connection_count() && matches!(outcome, Outcome::Unknown(_)) {
         // The connection was idle, and may have been closed meanwhile.
-        return Err("a connection was closed".to_owned());
+        return Err("the idle connection to the node was closed".to_owned());
     }
     let reply = match outcome {
         Outcome::Done(Reply { status: 200, body }) => Ok(body),
@@ -148,7 +148,7 @@ async fn subscribe(
             record_push(&log, node, connection, notify.service_info, &board);
         }
     });
-    // Lists from the previous connection no longer count.
+    // Discard the instance lists received over the previous connection.
     reported
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
@@ -207,7 +207,7 @@ fn record_push(
     });
 }
 
-/// Number of a service. Some servers prefix the name with the group.
+/// Parses the service index from a service name, which some servers prefix with the group.
 fn service_number(name: &str) -> Option<u32> {
     let plain = name.rsplit("@@").next()?;
     (0..SERVICES).find(|number| service_name(*number) == plain)

@@ -59,11 +59,11 @@ pub struct RegistrationEnd {
 /// A registration of an instance and the heartbeats that kept it alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Registration {
-    /// Unique number of the registration. It is part of the metadata, so lists show which registration they contain.
+    /// Unique ID of the registration. It is part of the metadata, so lists show which registration they contain.
     pub keeper: u32,
-    /// Number of the instance.
+    /// ID of the instance.
     pub instance: u32,
-    /// Number of the service.
+    /// Index of the service.
     pub service: u32,
     /// Protocol of the registration.
     pub way: ClientProtocol,
@@ -83,7 +83,7 @@ pub struct Registration {
     pub end: Option<RegistrationEnd>,
 }
 
-/// How a list was received.
+/// How an instance list was received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ListSource {
@@ -93,8 +93,7 @@ pub enum ListSource {
     Push(u32),
 }
 
-/// An instance in a list: its number, the number of its registration (0 if the list does not contain it), and its
-/// health.
+/// A listed instance: its ID, its registration ID (0 if missing from the metadata), and its health.
 pub type ListedInstance = (u32, u32, bool);
 
 /// An instance list that was returned with status 200 or pushed.
@@ -102,15 +101,15 @@ pub type ListedInstance = (u32, u32, bool);
 pub struct ObservedList {
     /// Index of the node.
     pub node: usize,
-    /// Number of the service.
+    /// Index of the service.
     pub service: u32,
-    /// How the list was received.
+    /// How the instance list was received.
     pub via: ListSource,
-    /// When the list was requested; for a push, when it arrived.
+    /// When the instance list was requested; for a push, when it arrived.
     pub asked: Micros,
     /// When the response was read.
     pub answered: Micros,
-    /// Version stamp of the list.
+    /// The instance list's `lastRefTime` timestamp.
     pub stamp: i64,
     /// Instances in ascending order.
     pub hosts: Vec<ListedInstance>,
@@ -150,7 +149,7 @@ pub struct RecordedRequest {
 /// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct IndeterminateRequest {
-    /// Number of the instance.
+    /// ID of the instance.
     pub instance: u32,
     /// When the client stopped waiting for the response.
     pub at: Micros,
@@ -159,7 +158,7 @@ pub struct IndeterminateRequest {
 /// Everything that happened in a run.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RunRecord {
-    /// Registrations by their number.
+    /// Registrations by ID.
     pub lives: BTreeMap<u32, Registration>,
     /// All observed instance lists, from queries and pushes.
     pub seen: Vec<ObservedList>,
@@ -171,7 +170,7 @@ pub struct RunRecord {
     pub faults: Vec<FaultSpan>,
 }
 
-/// A record shared by many tasks.
+/// The history of a naming run, shared by all client tasks.
 #[derive(Debug)]
 pub struct SharedRunRecord {
     started: Instant,
@@ -198,7 +197,7 @@ impl SharedRunRecord {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that a registration is about to be requested. Returns its number.
+    /// Records that a registration is about to be requested. Returns its ID.
     pub fn begin_registration(
         &self,
         instance: u32,
@@ -260,7 +259,7 @@ impl SharedRunRecord {
         record.seen.clear();
     }
 
-    /// The complete record, including the faults.
+    /// Takes the complete recorded history, including the injected faults.
     #[must_use]
     pub fn take(&self, faults: Vec<FaultSpan>) -> RunRecord {
         RunRecord {
@@ -275,7 +274,7 @@ impl SharedRunRecord {
     }
 }
 
-/// Maximum time for which a started process that has not yet served a list counts as starting.
+/// Maximum time for which a started process that has not yet served an instance list counts as starting.
 pub const STARTUP_MAX: Micros = 15 * SECOND;
 
 /// The periods during which faults were active.
@@ -288,7 +287,7 @@ struct FaultPeriod {
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
-    /// When a started process first served a list. For other faults it is the same as `to`.
+    /// When a started process first served an instance list. For other faults it is the same as `to`.
     ready: Micros,
 }
 
@@ -389,7 +388,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quiet_period_begins_after_last_fault_and_startup() {
+    fn fault_free_period_begins_after_last_fault_and_startup() {
         let fault = |broken: Vec<Outage>, from, to| FaultSpan {
             name: String::new(),
             broken,

@@ -1,4 +1,4 @@
-//! Runs the three-node example from the r-nacos announcement verbatim, and checks instance replication.
+//! Runs r-nacos' documented three-node example verbatim, and checks instance replication.
 
 use std::path::Path;
 use std::time::Duration;
@@ -27,7 +27,7 @@ const INSTANCES: [(u16, &str); 3] = [
 const LIST_QUERY: &str =
     "/nacos/v1/ns/instance/list?serviceName=foo@@nacos.test.001&groupName=foo&clusters=&healthyOnly=true";
 
-/// Starts three nodes with the settings in the announcement, registers an instance on each, and lists them on each.
+/// Starts three nodes with the settings of the r-nacos example, registers an instance on each, and lists them on each.
 pub async fn run(server: &Path, scratch: &ScratchDir, own_ports: bool) -> anyhow::Result<Report> {
     let mut report = Report::new("naming-announcement");
     let cluster = start_example_cluster(server, scratch, own_ports, &mut report).await?;
@@ -62,13 +62,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, own_ports: bool) -> anyhow
     }
     report.add_measurement("nodes that list all three instances", complete);
     report.add_measurement(
-        "after the last registration, at most",
+        "time from the last registration until all nodes were checked",
         format!("{} ms", started.elapsed().as_millis()),
     );
     Ok(report)
 }
 
-/// Repeats the query until the list is complete. Returns the last list after the timeout.
+/// Repeats the query until the instance list is complete. Returns the last list after the timeout.
 async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
     let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     loop {

@@ -75,7 +75,7 @@ impl Budget {
     }
 }
 
-/// Measurements of one quantity against its limit.
+/// Daily measurements of disk or memory usage, each with its limit.
 #[derive(Debug, Default)]
 pub struct Gauge {
     /// Day, value and limit of each measurement.
@@ -163,7 +163,7 @@ mod tests {
     }
 
     #[test]
-    fn consecutive_excesses_are_one_violation() {
+    fn consecutive_days_over_limit_are_one_violation() {
         let mut gauge = Gauge::default();
         gauge.add(1, 150 * MIB, 150 * MIB);
         assert!(gauge.violations().is_empty() && !gauge.is_exceeded());

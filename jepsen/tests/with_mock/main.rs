@@ -42,7 +42,7 @@ fn main() {
     }));
 }
 
-/// Returns a path to this program under a file name that selects the bug.
+/// Returns a path to this test binary whose file name tells the mock server which bug to simulate.
 fn mock_binary_path(scratch: &ScratchDir, bug: &str) -> PathBuf {
     let link = scratch.path().join(format!("mock-{bug}"));
     std::os::unix::fs::symlink(std::env::current_exe().expect("own path"), &link).expect("link");

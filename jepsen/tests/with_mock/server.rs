@@ -27,7 +27,7 @@ const RESUME_WINDOW: Duration = Duration::from_secs(30);
 /// Interval at which a long poll checks for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The register that stores the current leader.
+/// Key under which the mock stores the current leader's ID.
 const LEADER_REGISTER: &str = "leader";
 
 /// Prefix of a stored value. A value without it means that the register was deleted.

@@ -86,12 +86,12 @@ pub(super) async fn measure_large_list(plan: &CapacityPlan) -> anyhow::Result<La
     Ok(vec![
         ("instances", instances as f64),
         ("subscribers", count as f64),
-        ("MB in the list", list_bytes.load(Relaxed) as f64 / 1e6),
+        ("instance list size in MB", list_bytes.load(Relaxed) as f64 / 1e6),
         (
-            "MB sent for a change",
+            "MB pushed per instance change",
             (pushed_bytes(&clients) - before) as f64 / 1e6,
         ),
-        ("s until all have it", seconds),
+        ("seconds until all subscribers are notified", seconds),
     ])
 }
 
@@ -148,10 +148,10 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
         ("readers", sizes.len() as f64),
         ("MB sent", sizes.iter().sum::<usize>() as f64 / 1e6),
         (
-            "MiB of growth",
+            "RSS growth in MiB",
             bytes_to_mib(rss_bytes.saturating_sub(before.rss_bytes)),
         ),
-        ("ms for a small read at most", longest.as_secs_f64() * 1e3),
+        ("max latency of a small config read in ms", longest.as_secs_f64() * 1e3),
     ])
 }
 
@@ -163,7 +163,7 @@ fn config_query_request(data_id: &str) -> ConfigQueryRequest<'_> {
     }
 }
 
-/// Lines with random values, which can be compressed about as well as real configs.
+/// Generates properties with random values, which can be compressed about as well as real configs.
 fn random_properties(bytes: usize) -> String {
     let (mut rng, mut text) = (SeededRng::new(1), String::new());
     while text.len() < bytes {

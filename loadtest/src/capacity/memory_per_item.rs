@@ -72,7 +72,7 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
     ])
 }
 
-/// Measures instances, which are registered over a few connections.
+/// Measures the memory per instance, with all instances registered over a few connections.
 pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
     let each = plan.items_per_owner.unwrap_or(10).clamp(1, 10_000);
     let services = plan.scale_count(10_000_000).div_ceil(each);
@@ -124,11 +124,11 @@ pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<Lab
     let while_leaving = max_read_latency_ms(&mut reader, leaving).await?;
     Ok(vec![
         ("instances", count as f64),
-        ("bytes each", bytes_per_item(empty, full, count)),
-        ("ms for a list at most while they arrive", while_filling),
-        ("at rest", at_rest),
-        ("while all are read", while_read),
-        ("while some leave", while_leaving),
+        ("bytes per instance", bytes_per_item(empty, full, count)),
+        ("max list latency in ms during registration", while_filling),
+        ("max list latency in ms while idle", at_rest),
+        ("max list latency in ms while all services are read", while_read),
+        ("max list latency in ms during removals", while_leaving),
     ])
 }
 

@@ -45,7 +45,7 @@ static RUN_COUNT: AtomicUsize = AtomicUsize::new(0);
 
 /// All applications, and their statistics.
 pub(super) struct SimulatedApplications {
-    /// gRPC addresses.
+    /// gRPC addresses of the nodes.
     nodes: Vec<SocketAddr>,
     /// Index of the killed node; out of range if there is none.
     killed_node: AtomicUsize,
@@ -63,18 +63,18 @@ struct Application {
     changed: Notify,
     /// Index of the node on which the application has registered, subscribed and started listening.
     settled_at: Mutex<Option<usize>>,
-    /// The application's subscriptions, by service number.
+    /// The application's subscriptions, by service index.
     subscriptions: Mutex<BTreeMap<usize, ServiceView>>,
 }
 
-/// How an application received a list.
+/// How an application received an instance list.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum ListSource {
     Response,
     Push,
 }
 
-/// Statistics of a phase.
+/// Instance list and error counts of one simulation phase.
 pub(super) struct PhaseStats {
     pub(super) lists: u64,
     pub(super) pushed_lists: u64,
@@ -141,7 +141,7 @@ impl SimulatedApplications {
         self.killed_node.store(node, SeqCst);
     }
 
-    /// Returns the first application at or after `from` that is not connected, or has a wrong list.
+    /// Returns the first application at or after `from` that is not connected, or has a wrong instance list.
     pub(super) fn first_unconverged_application(&self, from: usize) -> Option<usize> {
         let version_of = |number: usize| {
             self.applications
@@ -169,7 +169,7 @@ impl SimulatedApplications {
         format!("{}{service}", self.prefix)
     }
 
-    /// Records a list that an application received.
+    /// Records an instance list that an application received.
     fn record_list(&self, number: usize, list: &ServiceInfo<'_>, source: ListSource) {
         // Some servers prefix the name with the group.
         let service = list
@@ -218,7 +218,7 @@ pub(super) async fn run_application(company: Arc<SimulatedApplications>, number:
             }
             sleep(RETRY_DELAY).await;
         }
-        // The applications of a node are spread over all other nodes.
+        // On failover, the applications of a node spread over all other nodes.
         node = (node + 1 + number / count % (count - 1).max(1)) % count;
     }
 }

@@ -3,7 +3,7 @@
 /// Number of applications per service. Application numbers of service `s` start at `s * SERVICE_SIZE`.
 pub(super) const SERVICE_SIZE: usize = 10;
 
-/// The last list of a service that a subscriber has accepted.
+/// The last instance list of a service that a subscriber has accepted.
 #[derive(Debug, Default)]
 pub(super) struct ServiceView {
     stamp: i64,
@@ -13,7 +13,7 @@ pub(super) struct ServiceView {
     highest: [u32; SERVICE_SIZE],
 }
 
-/// The changes that a new list contains.
+/// The changes that a new instance list contains.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct ListDiff {
     /// True if the list is missing an instance that an earlier list had.
@@ -23,7 +23,8 @@ pub(super) struct ListDiff {
 }
 
 impl ServiceView {
-    /// Applies a list of applications and versions. Like SDKs, ignores a list that is older than the last one.
+    /// Applies a list of (application, version) pairs. Like SDKs, ignores a list that is older than
+    /// the last one.
     pub(super) fn apply(
         &mut self,
         service: usize,

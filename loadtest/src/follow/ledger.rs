@@ -10,7 +10,7 @@ use tokio::time::Instant;
 /// the new leader resumes the sync within this time.
 const VISIBILITY_DEADLINE: Duration = Duration::from_secs(15);
 
-/// One of the two registries.
+/// The local or the remote registry of a live migration.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) enum RegistrySide {
     /// The local rnacos cluster.
@@ -19,16 +19,16 @@ pub(super) enum RegistrySide {
     Remote,
 }
 
-/// Statistics of the lists that readers of a registry received.
+/// Statistics of the instance lists that readers of a registry received.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
 pub struct ListStats {
-    /// Number of lists.
+    /// Number of instance lists.
     pub lists: u64,
     /// Number of lists that were missing a live instance.
     pub incomplete: u64,
     /// Number of lists that contained none of the live instances.
     pub empty: u64,
-    /// The first incomplete list.
+    /// Description of the first instance list that was missing a live instance.
     pub first: Option<String>,
 }
 
@@ -92,7 +92,7 @@ impl LivenessTracker {
         all.filter(is_settled).collect()
     }
 
-    /// Checks a list. `required_instances` is the result of [`LivenessTracker::required_instances`] from before the list was produced.
+    /// Checks an instance list. `settled` is what [`LivenessTracker::required_instances`] returned before the query.
     pub(super) fn check_list(&self, side: RegistrySide, service: u32, settled: &[u32], listed: &[u32]) {
         let mut state = self.state();
         if side == RegistrySide::Remote && state.is_remote_down {

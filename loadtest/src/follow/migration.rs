@@ -37,16 +37,16 @@ const NODES: usize = 3;
 const RESTART_DURATION: Duration = Duration::from_millis(500);
 /// Interval at which clients check whether they have to reconnect or migrate.
 const POLL_INTERVAL: Duration = Duration::from_millis(50);
-/// Delay between two full reads of all lists.
+/// Delay between two full reads of all instance lists.
 const READ_INTERVAL: Duration = Duration::from_millis(500);
 /// Timeout for connecting and sending the first request. Hundreds of clients connect at the same time.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Time after which the run is aborted if r-nacos does not list all instances again.
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(120);
-/// Time for the initial sync, and for the last migrations to propagate to the other side.
+/// Time for the initial sync, and for the last migrations to propagate to the other registry.
 const SETTLE_DELAY: Duration = Duration::from_secs(20);
 
-/// Parameters of the run.
+/// Parameters of the live migration test.
 #[derive(Debug, Clone)]
 pub struct MigrationPlan {
     /// Path to the rnacos binary.
@@ -115,7 +115,8 @@ struct MigrationSchedule {
     moves_at: Option<Instant>,
 }
 
-/// Starts all servers and applications, migrates the applications, and checks the lists that subscribers receive.
+/// Starts all servers and applications, migrates the applications, and checks the instance lists that
+/// subscribers receive.
 pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     let scratch = ScratchDir::new(None, "loadtest-moving")?;
     let r_nacos = ServerBinary {
@@ -279,7 +280,7 @@ async fn run_application(instance: u32, route: MigrationSchedule, ledger: Arc<Li
     }
 }
 
-/// Subscribes to all services on a node, and checks every list that it receives.
+/// Subscribes to all services on a node, and checks every instance list that it receives.
 async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
     let judging = Arc::clone(&ledger);
     let on_push: PushHandler = Arc::new(move |push: &Payload| {
@@ -336,13 +337,13 @@ async fn connect_and_subscribe(
     Ok(sdk)
 }
 
-/// Repeatedly reads the lists of all services.
+/// Repeatedly reads the instance lists of all services.
 async fn run_reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
     let mut requester = RegistryClient::new(at);
     loop {
         for number in 0..services {
             let settled = ledger.required_instances(number);
-            // A missing response or a "not ready" error is not a wrong list.
+            // A missing response or a "not ready" error is not a wrong instance list.
             if let Ok(Some(listed)) = requester.list_instances(&service_name(number)).await {
                 ledger.check_list(side, number, &settled, &listed);
             }

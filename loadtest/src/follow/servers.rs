@@ -32,7 +32,7 @@ pub struct ServerBinary {
 }
 
 impl ServerBinary {
-    /// Returns a peer description from which the server can be started.
+    /// Returns the launch specification for this server binary.
     pub(super) fn to_peer(&self, nodes: usize) -> Peer {
         let nodes = (1..=nodes)
             .map(|number| self.node_description(number, nodes))
@@ -153,7 +153,7 @@ impl RegistryClient {
         Ok((status == 200).then(|| String::from_utf8_lossy(&body).into_owned()))
     }
 
-    /// Returns the numbers of the listed instances, or `None` if the server currently cannot serve the query.
+    /// Returns the IDs of the listed instances, or `None` if the server currently cannot serve the query.
     pub(super) async fn list_instances(&mut self, service: &str) -> anyhow::Result<Option<Vec<u32>>> {
         list_request(&mut self.request, &self.address.to_string(), service);
         let (status, body) = self.send().await?;

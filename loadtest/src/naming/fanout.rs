@@ -22,7 +22,7 @@ use crate::run::resolve_addresses;
 /// Number of instances in the service besides the one that changes.
 const OTHER_INSTANCES: u32 = 9;
 
-/// Metadata key for the number of a change.
+/// Instance metadata key that holds the sequence number of the latest change.
 pub const CHANGE_METADATA_KEY: &str = "change";
 
 /// Measures the time from an instance change until each subscriber is notified. `publishes` is the number of
@@ -67,7 +67,7 @@ impl FanoutTarget for Service {
     }
 }
 
-/// Number of the change that a push contains.
+/// Reads the change sequence number from the instance metadata in a push.
 fn pushed_change_number(push: &Payload) -> Option<u32> {
     if push.type_name() != NotifySubscriberRequest::TYPE {
         return None;

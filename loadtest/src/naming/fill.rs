@@ -35,7 +35,7 @@ const RELOAD_TIMEOUT: Duration = Duration::from_secs(120);
 /// Timeout of a request.
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Number of connections that request lists.
+/// Number of connections that request instance lists.
 const READERS: usize = 16;
 
 /// Number of connections that register instances and send heartbeats over HTTP.
@@ -51,7 +51,7 @@ pub enum RegistrationProtocol {
     Grpc,
 }
 
-/// Parameters of the measurement.
+/// Parameters of the bulk registration test.
 #[derive(Debug, Clone)]
 pub struct FillPlan {
     /// Name of the server, for the report.
@@ -99,10 +99,10 @@ fn service_name(service: u32) -> String {
     format!("load.fill.{service}")
 }
 
-/// Results of a fill run.
+/// Time, CPU and memory that a server needed to register and hold many instances.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct FillResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Registration protocol: `http` or `grpc`.
     pub over: String,
@@ -150,7 +150,7 @@ pub struct RestartResults {
     pub seconds: f64,
     /// Time until the node first returned an instance list with status 200.
     pub first_answer_seconds: f64,
-    /// Number of incomplete lists that were returned with status 200, and how many of these were empty.
+    /// Number of incomplete instance lists that were returned with status 200, and how many of these were empty.
     pub partial: (u64, u64),
     /// Traffic between the nodes during the recovery, in bytes.
     pub peer_bytes: Option<u64>,
@@ -211,7 +211,7 @@ enum InstanceConnections {
     Connections { _held: Vec<SdkClient> },
 }
 
-/// A filled server whose instances are still registered.
+/// A server on which all test instances are still registered.
 pub struct FilledServer {
     plan: FillPlan,
     http: Vec<SocketAddr>,
@@ -226,7 +226,7 @@ impl fmt::Debug for FilledServer {
     }
 }
 
-/// Fills the server and measures it. The instances stay registered until the result is dropped.
+/// Registers all instances and measures the server. The instances stay registered until the result is dropped.
 pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     anyhow::ensure!(
         plan.protocol == RegistrationProtocol::Http
@@ -414,7 +414,7 @@ struct ListScanStats {
     missing: u64,
 }
 
-/// Requests the list of every service from the node until it is complete.
+/// Requests the instance list of every service from the node until it is complete.
 async fn wait_until_complete(
     plan: &FillPlan,
     address: SocketAddr,

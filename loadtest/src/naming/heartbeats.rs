@@ -33,7 +33,7 @@ const FAILURE_BACKOFF: Duration = Duration::from_millis(50);
 pub struct HeartbeatStats {
     /// Acknowledged registrations.
     pub registered: AtomicUsize,
-    /// Heartbeats that returned 10200.
+    /// Heartbeats that succeeded (code 10200).
     pub beats: AtomicU64,
     /// Heartbeats that returned 20404: the server does not know the instance.
     pub unknown: AtomicU64,

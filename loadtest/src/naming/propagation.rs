@@ -38,7 +38,7 @@ const REGISTRATION_INTERVAL: Duration = Duration::from_millis(20);
 /// reported as missing.
 const PUSHES_MAX: usize = 1024;
 
-/// Parameters of the measurement.
+/// Parameters of the instance propagation measurement.
 #[derive(Debug, Clone)]
 pub struct PropagationPlan {
     /// Name of the server, for the report.
@@ -52,7 +52,7 @@ pub struct PropagationPlan {
 /// Propagation delays of registrations. Each array has the HTTP value, then the gRPC value.
 #[derive(Debug, Clone, Serialize)]
 pub struct PropagationResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of registrations.
     pub registrations: u32,
@@ -92,7 +92,7 @@ impl fmt::Display for PropagationResults {
         }
         let (listed, reported) = self.missing;
         if listed + reported > 0 {
-            write!(f, "\n  MISSING: not listed {listed}, not notified {reported}")?;
+            write!(f, "\n  MISSING registrations: {listed} not listed, {reported} not pushed to subscribers")?;
         }
         Ok(())
     }
@@ -215,7 +215,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
     })
 }
 
-/// Records the times, and returns how many are missing.
+/// Records the propagation delays, and returns how many nodes timed out.
 fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u64 {
     seen.iter()
         .flatten()

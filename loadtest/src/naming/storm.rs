@@ -31,7 +31,7 @@ const CONNECT_TIMEOUT: Duration = Duration::from_secs(30);
 /// Timeout for a subscriber to receive the complete instance list after the last restart.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Interval at which the lists of the subscribers are checked.
+/// Interval at which the instance lists of the subscribers are checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(20);
 
 /// Time without pushes required before the first restart, so that pushes from the setup are not counted.
@@ -40,7 +40,7 @@ const QUIET_PERIOD: Duration = Duration::from_secs(3);
 /// Maximum number of concurrent instance restarts.
 const CONCURRENT_RESTARTS_MAX: usize = 64;
 
-/// Parameters of the measurement.
+/// Parameters of the rolling restart measurement.
 #[derive(Debug, Clone)]
 pub struct StormPlan {
     /// Name of the server, for the report.
@@ -60,7 +60,7 @@ pub struct StormPlan {
 /// Results of a rolling restart.
 #[derive(Debug, Clone, Serialize)]
 pub struct RollingRestartResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of subscribers.
     pub clients: usize,
@@ -68,7 +68,7 @@ pub struct RollingRestartResults {
     pub instances: u32,
     /// Duration of the restarts in seconds. It is longer than planned if the server was too slow.
     pub seconds: f64,
-    /// Number of pushes from the first restart until every subscriber had the complete list.
+    /// Number of pushes from the first restart until every subscriber had the complete instance list.
     pub pushes: u64,
     /// Total size of the pushed JSON, in bytes.
     pub pushed_bytes: u64,
@@ -76,9 +76,9 @@ pub struct RollingRestartResults {
     pub empty: u64,
     /// Smallest number of instances in a push.
     pub fewest: u64,
-    /// Time from the acknowledgement of the last restart until a subscriber had the complete list.
+    /// Time from the acknowledgement of the last restart until a subscriber had the complete instance list.
     pub settled_us: Latency,
-    /// Number of subscribers without the complete list after thirty seconds.
+    /// Number of subscribers without the complete instance list after thirty seconds.
     pub missing: u64,
     /// Smallest number of restarted instances in the last list of any subscriber.
     pub fewest_restarted: u64,
@@ -114,7 +114,7 @@ impl fmt::Display for RollingRestartResults {
         if self.missing > 0 {
             write!(
                 f,
-                "  MISSING {}, whose last push showed no more than {} restarts",
+                "  MISSING: {} subscribers have an incomplete list; the worst has only {} restarted instances",
                 self.missing, self.fewest_restarted
             )?;
         }
@@ -129,7 +129,7 @@ struct PushTracker {
     bytes: AtomicU64,
     empty: AtomicU64,
     fewest: AtomicU64,
-    /// The newest push of each client and its time. It is parsed only when the lists are checked.
+    /// The newest push of each client and its time. It is parsed only when the instance lists are checked.
     newest: Vec<Mutex<Option<(u64, Payload)>>>,
 }
 
@@ -171,7 +171,7 @@ impl PushTracker {
     }
 
     /// Time of the client's newest push, number of instances in it, and how many of them are new. New instances have
-    /// numbers from `old` on.
+    /// IDs from `old` on.
     fn newest_push(&self, client: usize, old: u32) -> Option<(u64, u64, u64)> {
         let newest = self.newest.get(client)?;
         let taken = newest.lock().unwrap_or_else(PoisonError::into_inner).clone();
@@ -198,7 +198,7 @@ impl PushTracker {
     }
 }
 
-/// Number of instances in a push whose number is at least `from`.
+/// Number of instances in a push whose ID is at least `from`.
 fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
     let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
         return 0;
@@ -311,7 +311,7 @@ async fn restart_all(
             let one: anyhow::Result<SdkClient> = restarting
                 .join_next()
                 .await
-                .context("no restart is in progress")??;
+                .context("no instance restart is in progress")??;
             restarted.push(one?);
         }
         let (address, service) = (

@@ -1,4 +1,4 @@
-//! The requests of one connection in a run with instances. Also registers the instances that must exist before the
+//! Sends the requests of one connection in a naming load test. Also registers the instances that must exist before the
 //! run, checks the acknowledged registrations after it, and removes them.
 
 use std::collections::HashMap;
@@ -60,7 +60,7 @@ impl InstanceLayout {
         format!("{}.{number}", self.prefix)
     }
 
-    /// Returns the service and number of the `turn`-th new instance of a connection. Each is in a different service,
+    /// Returns the service and ID of the `turn`-th new instance of a connection. Each is in a different service,
     /// since a gRPC connection can have only one instance per service.
     fn new_instance(&self, connection: u32, turn: u32) -> (u32, u32) {
         let service = turn.wrapping_mul(self.groups) + connection % self.groups;
@@ -68,7 +68,7 @@ impl InstanceLayout {
         (service, instance)
     }
 
-    /// Numbers of the instances in a service that was filled before the run.
+    /// IDs of the instances in a service that was filled before the run.
     fn prefilled_instances(service: u32) -> Range<u32> {
         service * INSTANCES_PER_SERVICE..(service + 1) * INSTANCES_PER_SERVICE
     }
@@ -178,7 +178,7 @@ impl NamingClientState {
         let Some(seen) = self.seen.get(&service).filter(|seen| *seen == response.json()) else {
             return self.check_query_response(service, &response);
         };
-        debug_assert!(!seen.is_empty(), "only correct responses are kept");
+        debug_assert!(!seen.is_empty(), "a cached instance list response must not be empty");
         Ok(())
     }
 
@@ -194,7 +194,7 @@ impl NamingClientState {
         Err(OperationError::Wrong(format!("unexpected response: {shown}")))
     }
 
-    /// Service, number and time of every acknowledged registration.
+    /// Service, instance ID and time of every acknowledged registration.
     pub(crate) fn acknowledged_registrations(&self) -> impl Iterator<Item = (Instant, u32, u32)> + '_ {
         self.registered.iter().map(|(at, turn)| {
             let (service, instance) = self.layout.new_instance(self.number, *turn);
@@ -535,7 +535,7 @@ mod tests {
     }
 
     #[test]
-    fn list_with_missing_or_foreign_instance_is_wrong() {
+    fn list_with_missing_or_unexpected_instance_is_rejected() {
         let mut seen = HashMap::new();
         let right = list_json("s", InstanceLayout::prefilled_instances(3));
         for _ in 0..2 {
@@ -568,7 +568,7 @@ mod tests {
         ));
     }
 
-    /// The minimal server handles every workload, but stores no instances that could be checked.
+    /// The baseline server handles every workload, but stores no instances that could be checked.
     #[tokio::test]
     async fn baseline_server_serves_all_workloads_and_foreign_instances_are_detected() {
         let scratch = crate::process::ScratchDir::new(None, "loadtest-naming").expect("scratch");

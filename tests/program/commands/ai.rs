@@ -15,7 +15,7 @@ fn put_prompt(dir: &Path, text: &str, more: &[&str]) -> String {
 }
 
 fn push_skill(dir: &Path, text: &str, more: &[&str]) -> String {
-    fs::create_dir_all(dir.join("tidy")).expect("a folder");
+    fs::create_dir_all(dir.join("tidy")).expect("a directory");
     let main = format!("---\nname: tidy\ndescription: Tidies\n---\n{text}\n");
     fs::write(dir.join("tidy/SKILL.md"), main).expect("a file");
     run(dir, &[&["skill", "push", "tidy"], more].concat())
@@ -160,8 +160,8 @@ fn import_and_export_include_prompts_and_skills() {
 }
 
 #[test]
-fn second_site_gets_published_versions() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+fn replica_cluster_gets_published_versions() {
+    let dir = tempfile::TempDir::new().expect("a directory");
     let (node, _) = super::start_node_with_grpc(dir.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir.path(), &["health", "--wait", "30"]);
     run(dir.path(), &["namespace", "add", "test"]);

@@ -10,7 +10,7 @@ use super::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
 
 fn write(dir: &Path, file: &str, content: impl AsRef<[u8]>) {
     let path = dir.join(file);
-    fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
     fs::write(path, content).expect("a file");
 }
 

@@ -122,7 +122,8 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
     assert!(reported.contains("~ g/cipher-aes-db (description)"), "{reported}");
     assert_eq!(fs::read_to_string(&list).expect("a list"), text);
 
-    // Without the metadata file, the key is unknown. The server keeps its existing key, and a new config gets none.
+    // Without the metadata file, the encrypted data key is unknown. The server keeps its existing key, and a
+    // new config gets none.
     fs::remove_file(&list).expect("it is there");
     let before = config_with_attributes(dir, "from");
     assert!(push("from").contains("0 changed, 0 deleted, 2 unchanged"));
@@ -133,7 +134,7 @@ fn attributes_come_from_metadata_file_or_stay_unchanged() {
         )
     );
 
-    // A metadata file in the style that Nacos and users write.
+    // A metadata file formatted as Nacos exports it or as users edit it by hand.
     fs::write(&list, "\u{feff}metadata:\r\n- dataId: plain.yaml\r\n  group: DEFAULT_GROUP\r\n  desc: Prices\r\n  type: yml\r\n")
         .expect("a file");
     assert!(push("from").contains("~ DEFAULT_GROUP/plain.yaml (description)"));

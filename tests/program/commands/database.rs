@@ -42,7 +42,7 @@ impl Database {
             find_program("mariadb-install-db"),
             find_program("mariadb"),
         );
-        let dir = TempDir::new().expect("a folder");
+        let dir = TempDir::new().expect("a directory");
         let data = format!("--datadir={}", dir.path().join("data").display());
         let quiet = |command: &mut Command| {
             let command = command.stdout(Stdio::null()).stderr(Stdio::null());

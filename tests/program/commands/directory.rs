@@ -10,7 +10,7 @@ use support::wait::wait_until_blocking;
 
 fn write(dir: &Path, path: &str, content: impl AsRef<[u8]>) {
     let path = dir.join(path);
-    fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+    fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
     fs::write(path, content).expect("a file");
 }
 
@@ -40,7 +40,7 @@ fn wrong_directory_layout_prunes_nothing() {
     write(dir, "deep/DEFAULT_GROUP/shop/app.yaml", "a: 1\n");
     write(dir, "mixed/DEFAULT_GROUP/other.yaml", "a: 1\n");
     write(dir, "mixed/app.yaml", "a: 1\n");
-    fs::create_dir_all(dir.join("empty/DEFAULT_GROUP")).expect("a folder");
+    fs::create_dir_all(dir.join("empty/DEFAULT_GROUP")).expect("a directory");
     for (shape, named) in [
         ("flat", "app.yaml: not at GROUP/DATA_ID"),
         ("deep", "DEFAULT_GROUP/shop/app.yaml: not at GROUP/DATA_ID"),
@@ -125,10 +125,10 @@ fn dry_run_rejects_same_configs_as_push() {
     node.stop();
 }
 
-/// A user who may read everything and write one group.
+/// Runs as a user who may read all configs, but write only one group.
 #[test]
 fn dry_run_reports_configs_without_write_permission() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+    let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, port) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=correct-horse\n");
     node.wait_until_ready();
@@ -223,7 +223,7 @@ fn symlinks_are_preserved() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     write(dir, "common.yaml", "a: 1\n");
-    fs::create_dir_all(dir.join("tree/g")).expect("a folder");
+    fs::create_dir_all(dir.join("tree/g")).expect("a directory");
     symlink("../../common.yaml", dir.join("tree/g/app.yaml")).expect("a link");
     run(dir, &["config", "push", "tree", "--yes"]);
     write(dir, "text", "a: 2\n");

@@ -6,8 +6,8 @@ use super::run::{run, try_run};
 use support::wait::wait_until_blocking;
 
 #[test]
-fn login_user_is_not_used_as_limit_user() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+fn rate_limit_does_not_default_to_logged_in_user() {
+    let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, port) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();

@@ -23,7 +23,7 @@ const COVERED_BY_SUITES: [&str; 5] = [
     "sso.md",
 ];
 
-/// The pages that are run in addition to the guides.
+/// Documentation pages whose shell examples are run, in addition to the guides.
 const OTHER_PAGES: [&str; 8] = [
     "README.md",
     "docs/operations/backup.md",
@@ -35,11 +35,11 @@ const OTHER_PAGES: [&str; 8] = [
     "docs/reference/http-api.md",
 ];
 
-/// The number of pages that run at the same time. Each mostly waits for its node.
+/// The number of documentation pages tested at the same time. Each mostly waits for its node.
 const WORKERS: usize = 6;
 
 #[test]
-fn manual_examples_run() {
+fn documented_shell_examples_succeed() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let guides = fs::read_dir(root.join("docs/guides")).expect("the guides");
     let scripts: Vec<_> = guides
@@ -71,7 +71,7 @@ fn extract_script(page: &str) -> String {
         if line.trim_start().starts_with("```") {
             indent = line.strip_suffix("```sh");
         } else if let Some(indent) = indent {
-            // The server is already built and running.
+            // Skip `cargo` commands: the server is already built and running.
             if !line.starts_with("cargo ") {
                 script.extend([line.strip_prefix(indent).unwrap_or(line), "\n"]);
             }

@@ -31,7 +31,7 @@ fn run_for_report(dir: &Path, arguments: &[&str]) -> Value {
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("rnacos {arguments:?}: {reported}"))
 }
 
-/// The items with this outcome.
+/// Returns the items that an import or export report lists with this outcome.
 fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = report["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
@@ -39,7 +39,7 @@ fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn r_nacos_transfer_file_is_imported_completely() {
+fn r_nacos_export_file_is_imported_completely() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     unpack(Path::new(SAMPLES_ARCHIVE), dir);
@@ -103,8 +103,7 @@ fn r_nacos_transfer_file_is_imported_completely() {
     assert_eq!(node.send_request("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
     assert_eq!(items_with_outcome(&run_for_report(dir, &import), "kept"), kept);
-    // Only the local side has changed since the import, so this is a conflict only if the sync base (the state at the
-    // last import) is ignored.
+    // Only the local side has changed since the import, so this is a conflict only if the last-synced state is ignored.
     let import = [&import[..], &["--ignore-base"]].concat();
     let aborted = run_for_report(dir, &[&import[..], &["--policy", "abort"]].concat());
     assert_eq!(
@@ -117,7 +116,7 @@ fn r_nacos_transfer_file_is_imported_completely() {
 }
 
 #[test]
-fn exported_transfer_file_has_everything_r_nacos_supports() {
+fn export_in_r_nacos_format_has_all_supported_data() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     unpack(Path::new(SAMPLES_ARCHIVE), dir);
@@ -163,7 +162,7 @@ fn exported_transfer_file_has_everything_r_nacos_supports() {
     let history = |dir: &Path| -> Vec<Value> {
         let shown = run(dir, &["config", "history", "application.properties", "--json"]);
         let rows: Vec<Value> = serde_json::from_str(&shown).expect("JSON");
-        // The first row is the import.
+        // Skip the first row, which the import created.
         let rows = rows.iter().skip(1);
         rows.map(|row| serde_json::json!([row["operation"], row["at"], row["user"]]))
             .collect()
@@ -232,7 +231,7 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
 #[cfg(not(feature = "mysql"))]
 #[test]
 fn mysql_import_without_feature_explains_how_to_enable_it() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+    let dir = tempfile::TempDir::new().expect("a directory");
     fs::write(dir.path().join("env"), "").expect("a file");
     let output = try_run(dir.path(), &["import", "mysql", "mysql://127.0.0.1/nacos"]);
     assert!(!output.status.success(), "{output:?}");

@@ -84,7 +84,7 @@ fn rollback_defaults_to_previous_version() {
 }
 
 #[test]
-fn listeners_shows_watching_client() {
+fn listeners_command_shows_watching_client() {
     let server = TestServer::start();
     server.run("config listeners a").assert_exit(1, "not found");
     server.run_ok("config put a one");
@@ -140,7 +140,7 @@ fn version_subcommand_matches_version_flag() {
 }
 
 #[test]
-fn approvals_reports_resulting_rules() {
+fn approvals_command_prints_resulting_rules() {
     let server = TestServer::start();
     assert!(
         server
@@ -181,7 +181,7 @@ fn partial_results_are_marked_partial() {
 }
 
 #[test]
-fn missing_objects_fail_only_with_must_exist() {
+fn missing_object_is_error_only_with_must_exist_flag() {
     let server = TestServer::start();
     for command in [
         "agent rm a",
@@ -216,7 +216,7 @@ fn scheduled_change_reports_missing_requirements() {
 }
 
 #[test]
-fn second_administrator_requires_emergency_under_approval_rule() {
+fn adding_admin_under_approval_rule_requires_emergency_override() {
     let server = TestServer::start();
     let [ann, _] = ["ann", "bob"].map(|name| server.add_user(name, "prod:*:*", "r"));
     let route = "/v3/console/rnacos/access/administrators?username=";
@@ -255,7 +255,7 @@ fn second_administrator_requires_emergency_under_approval_rule() {
 }
 
 #[test]
-fn one_reader_cannot_exhaust_comment_limit() {
+fn read_only_user_cannot_exhaust_proposal_comment_limit() {
     let server = TestServer::start();
     let bots = ["first", "second"].map(|name| server.add_user(name, "public:*:*", "r"));
     let id = &server.run_json("config propose a one")["proposal"];

@@ -41,7 +41,7 @@ static COMMANDS: LazyLock<Vec<(String, String)>> = LazyLock::new(|| {
     found
 });
 
-/// Asserts that these command lines cover each command whose usage has one of the words.
+/// Asserts that these command lines cover each command whose usage contains one of the given keywords.
 fn assert_commands_covered<'a>(words: &[&str], lines: impl IntoIterator<Item = &'a str>) {
     let lines: Vec<_> = lines.into_iter().map(|line| format!("{line} ")).collect();
     let meant = COMMANDS
@@ -169,7 +169,7 @@ fn commands_without_effect_fail() {
             .chain(COMMANDS_WITHOUT_FAILURE_CASE.split(", "))
             .chain(["import mysql", "dev"]),
     );
-    let dir = tempfile::TempDir::new().expect("a folder");
+    let dir = tempfile::TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, _) = super::start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     node.wait_until_ready();
@@ -274,7 +274,7 @@ fn content_round_trips() {
     run(dir, &["namespace", "add", "copy"]);
     for (file, content, ins, out) in ROUND_TRIPS {
         let path = dir.join(file);
-        fs::create_dir_all(path.parent().expect("a folder")).expect("a folder");
+        fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
         fs::write(path, content).expect("a file");
         let mut response = Value::Null;
         for line in *ins {
@@ -369,13 +369,13 @@ fn instance_brought_online_has_registered_state() {
         send("POST", false);
         assert!(!is_called());
     }
-    // The maintenance starts while the application is down, and still applies when it comes up.
+    // The instance is taken offline while its application is down, and stays offline when it restarts.
     take_out();
     send("POST", true);
     assert!(!is_called());
     send("POST", false);
     assert!(put_back().contains("it was registered as disabled"));
-    // Through the API an operator can still override the application.
+    // Through the API an operator can still override the state that the application registered.
     take_out();
     send("PUT", true);
     assert!(is_called());

@@ -34,7 +34,7 @@ pub(crate) fn run_expecting_failure(dir: &Path, arguments: &[&str]) -> String {
 }
 
 pub(crate) fn start_node_in_temp_dir() -> (TempDir, Node) {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let node = Node::start_fresh(dir.path());
     node.wait_until_ready();
     let level = format!("rnacos_feature_level {}\n", domain::state::FEATURE_LEVEL_MAX);

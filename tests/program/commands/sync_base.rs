@@ -1,5 +1,6 @@
-//! Import, `follow` and export share one sync base: the last state that both registries had in common. A second server
-//! stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and against real Nacos.
+//! Import, `follow` and export share one last-synced state: the data that both registries had in common. A
+//! second server stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and
+//! against real Nacos.
 
 use super::with_users::{PASSWORD, TestServer};
 use support::wait::wait_until_blocking;
@@ -32,7 +33,7 @@ impl ImportedCluster {
         }
     }
 
-    /// Applies one change of each kind.
+    /// Changes configs and instances so that the local and remote registries diverge in every way.
     fn diverge(&self) {
         let (here, there) = (&self.target, &self.source);
         put_config(here, "a", "here");
@@ -53,7 +54,7 @@ fn put_config(server: &TestServer, name: &str, content: &str) {
     );
 }
 
-/// The contents of `a` to `f`, and the numbers of instances of `db` and `cache`.
+/// Returns the contents of configs `a` to `f`, and the instance counts of services `db` and `cache`.
 fn registry_state(server: &TestServer) -> String {
     let get = |target: String| server.node.send_request("GET", &format!("/nacos/v1{target}"));
     let configs = ["a", "b", "c", "d", "e", "f"]
@@ -75,7 +76,7 @@ fn registry_state(server: &TestServer) -> String {
 }
 
 #[test]
-fn follow_lists_writes_and_keeps_changes_of_both_sides() {
+fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
     let sides = ImportedCluster::start();
     let ImportedCluster {
         target,
@@ -120,7 +121,7 @@ fn follow_lists_writes_and_keeps_changes_of_both_sides() {
         ["conflict (changed on both sides): public/DEFAULT_GROUP/e"]
     );
 
-    // The sync base (the last common state) outlives the sync task.
+    // The last-synced state is kept after the registry sync stops.
     wait_until_blocking("following ends", || target.run("follow finish").code == 0);
     wait_until_blocking("the task is gone", || target.run("follow status").code == 1);
     put_config(source, "a", "newer");
@@ -179,7 +180,7 @@ fn export_reports_item_created_on_both_sides_as_conflict() {
 }
 
 #[test]
-fn sync_base_does_not_apply_to_another_registry() {
+fn last_synced_state_does_not_apply_to_another_registry() {
     let (sides, empty) = (ImportedCluster::start(), TestServer::start());
     let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
     let planned = sides.target.run_ok(&format!("follow nacos {remote} --dry-run"));
@@ -191,7 +192,7 @@ fn sync_base_does_not_apply_to_another_registry() {
         .target
         .run_ok(&format!("export nacos {remote} --without-users"));
     assert_eq!(registry_state(&empty), "old old old old old old [1, 1]");
-    // The sync base (the last common state) still applies to the same registry under another name.
+    // The last-synced state still applies to the same registry under another name.
     sides.source.run_ok("config rm a");
     let planned = sides.target.run_ok(&format!(
         "follow nacos {} --dry-run",
@@ -204,7 +205,7 @@ fn sync_base_does_not_apply_to_another_registry() {
 }
 
 #[test]
-fn read_only_copy_syncs_type_change() {
+fn read_only_replica_syncs_config_type_change() {
     let (here, there) = (TestServer::start(), TestServer::start());
     there.run_ok("config put a one -n prod --type text");
     here.run_ok(&format!(

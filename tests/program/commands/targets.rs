@@ -42,7 +42,7 @@ fn display_name_is_rejected_as_namespace_id() {
 }
 
 #[test]
-fn hints_list_only_readable_groups() {
+fn error_hints_list_only_readable_groups() {
     let server = TestServer::start();
     server.run_ok("config put gateway one -n prod -g payments");
     server.run_ok("service register gateway 10.0.0.7:80 -n prod -g core");

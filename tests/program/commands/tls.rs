@@ -13,7 +13,7 @@ use support::process::Node;
 
 #[test]
 fn cli_presents_client_certificate() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let authority = CertificateAuthority::new("company");
     let trusted = authority.write(dir);

@@ -1,4 +1,4 @@
-//! A server with an administrator and the namespace `prod`, for commands that are written as one line.
+//! A test server with an administrator and the namespace `prod`, and helpers that run CLI commands against it.
 
 use std::fs;
 use std::process::{Command, Stdio};
@@ -70,7 +70,8 @@ impl TestServer {
         fs::set_permissions(path, std::os::unix::fs::PermissionsExt::from_mode(0o600)).expect("a file");
     }
 
-    /// Runs a command without the settings of the server. Words such as `NAME=value` at its start are variables.
+    /// Runs a command without the settings of the server. Words such as `NAME=value` at its start are
+    /// environment variables.
     pub(super) fn run_without_settings(&self, line: &str) -> CommandOutcome {
         let mut words = line.split(' ').peekable();
         let mut command = Command::new(binary_path());

@@ -1,4 +1,4 @@
-//! Runs the cases with one version of the program, and reduces each result to what scripts rely on.
+//! Runs the CLI compatibility cases with one `rnacos` binary, and reduces each result to what scripts rely on.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use support::wait::wait_until_blocking;
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
 
-/// The files that the cases refer to.
+/// Input files used by the CLI test cases, as name and content.
 const FILES: [(&str, &str); 7] = [
     ("one", "value: 1\n"),
     ("two", "value: 2\n"),
@@ -134,7 +134,7 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
         let done = site.run(&format!("{line}{flag}{input}"));
         let code = done.status.code().expect("an exit code");
         if json && code == 2 {
-            // Version 0.4 rejects the flag for some commands, and later cases depend on their effect.
+            // Version 0.4 rejects `--json` for some commands, and later cases depend on their effect.
             site.run(&format!("{line}{input}"));
         }
         format!(
@@ -189,7 +189,7 @@ fn add_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
                 .for_each(|item| add_fields(&format!("{path}[]"), item, fields));
             "list"
         }
-        // Many values are null until something has happened, such as the first comparison of `follow`.
+        // Many values are null until something has happened, such as the first pass of a registry sync.
         Value::Null | Value::Number(_) => "number-or-null",
         Value::Bool(_) => "bool",
         Value::String(_) => "string",

@@ -1,4 +1,4 @@
-//! A test server that runs the sample requests.
+//! A test server on which one sample of each stored object type is created, queried and deleted.
 
 use std::io::{Seek as _, Write as _};
 use std::process::Command;
@@ -21,7 +21,7 @@ pub(super) struct SampleServer {
     pub(super) admin: String,
 }
 
-/// One sample object of a kind.
+/// A sample of one stored object type, such as a config or a user.
 #[derive(Clone, Copy)]
 pub(super) struct SampleObject<'a> {
     pub(super) kind: StoredKind,
@@ -41,7 +41,7 @@ pub(super) type RequestResult = Result<String, String>;
 
 impl SampleServer {
     pub(super) async fn open() -> SampleServer {
-        SampleServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a folder")), &[]).await
+        SampleServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a directory")), &[]).await
     }
 
     pub(super) async fn start_in_directory(dir: Arc<TempDir>, more: &[(&str, &str)]) -> SampleServer {
@@ -123,7 +123,7 @@ impl SampleServer {
         serde_json::from_str::<Value>(&response).expect("JSON")["data"].take()
     }
 
-    /// Runs the program against this server. Other servers have the same administrator.
+    /// Runs the CLI against this server. All sample servers share the same administrator credentials.
     pub(super) fn run_cli(&self, token: &str, arguments: &str, input: &str) -> RequestResult {
         let mut file = tempfile::tempfile().expect("a file");
         file.write_all(input.as_bytes()).expect("room");
@@ -164,9 +164,9 @@ impl SampleServer {
             }
             SampleRequest::Http(request) => self.send_http(token, &filled(request), "").await,
             SampleRequest::Program(arguments, input) => {
-                let dir = tempfile::tempdir().expect("a folder");
+                let dir = tempfile::tempdir().expect("a directory");
                 let skill = dir.path().join(&name);
-                std::fs::create_dir(&skill).expect("a folder");
+                std::fs::create_dir(&skill).expect("a directory");
                 let text = format!("---\nname: {name}\ndescription: A sample\n---\nDo nothing.\n");
                 std::fs::write(skill.join("SKILL.md"), text).expect("a file");
                 self.run_cli(

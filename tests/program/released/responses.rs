@@ -74,7 +74,7 @@ fn is_json_subset(old: &Value, new: &Value) -> bool {
     }
 }
 
-/// Warnings are human-readable messages, which may change. Only their number is compared.
+/// Warnings are human-readable messages, which may change. Only their count is compared.
 fn is_field_subset(name: &str, old: &Value, new: &Value) -> bool {
     match (name, old, new) {
         ("warnings", Value::Array(old), Value::Array(new)) => old.len() == new.len(),

@@ -28,7 +28,7 @@ const OUTDATED_NOTICE: &str = "> 本节的英文原文已更新，请以英文�
 fn chinese_pages_match_sources() {
     let mut wrong = Vec::new();
     for (page, source) in translations() {
-        // Without the page, each section is reported as missing, with its marker.
+        // If the Chinese page does not exist, every section is reported as untranslated.
         let chinese = if root().join(&page).exists() {
             read(&page)
         } else {
@@ -153,7 +153,7 @@ fn split_sections(page: &str) -> Vec<Section> {
     sections
 }
 
-/// Builds the source marker of a section. Rewrapping a paragraph does not change the checksum.
+/// Builds the marker with the checksum of an English section. Rewrapping a paragraph does not change the checksum.
 fn source_marker(source: &str, section: &Section) -> String {
     let checksum = checksum(&join_lines(&section.text));
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)

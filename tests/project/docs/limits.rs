@@ -2,7 +2,7 @@
 
 const LIMITS: &str = "docs/reference/limits.md";
 
-/// Page, marker and template of each table.
+/// For each generated table of limits: its documentation page, marker name and template.
 pub(super) const TABLES: &[(&str, &str, &str)] = &[
     (LIMITS, "http-limits", HTTP_LIMITS_TEMPLATE),
     (LIMITS, "grpc-limits", GRPC_LIMITS_TEMPLATE),

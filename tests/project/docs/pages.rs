@@ -33,7 +33,7 @@ pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
     let mut files = BTreeMap::new();
     let mut dirs = vec![PathBuf::new()];
     while let Some(dir) = dirs.pop() {
-        for entry in fs::read_dir(root().join(&dir)).expect("a folder") {
+        for entry in fs::read_dir(root().join(&dir)).expect("a directory") {
             let entry = entry.expect("an entry");
             let (path, kind) = (dir.join(entry.file_name()), entry.file_type().expect("a type"));
             if GENERATED_DIRS.iter().any(|name| entry.file_name() == *name) {

@@ -286,7 +286,7 @@ async fn check_ops_routes(api: &mut CheckedApi, remote: &TestServer) {
     api.call("deleteLimit", &format!("number={}", limit["number"]))
         .await;
 
-    // Any route that accepts a POST can be the receiver.
+    // Any route that accepts a POST can be the webhook receiver.
     let url = format!("http://{}/nacos/v1/ns/health/server", remote.address());
     let options = r#"form=plain&language=en&on=true&filter={"kinds":["config"]}"#;
     let created = api

@@ -1,4 +1,4 @@
-//! Sizes of the structs in `src/service`.
+//! Limits the number of fields and public methods of the types in `src/service`.
 
 use std::collections::BTreeMap;
 
@@ -59,13 +59,13 @@ fn types_have_few_public_methods() {
 /// A `struct` or `impl` with braces at the top level of a file.
 struct Block {
     file: String,
-    /// The first name after the keyword, without path and parameters.
+    /// Name of the type, without its path and generic parameters.
     name: String,
-    /// The lines inside, without the first level of indentation.
+    /// The lines of the block's body, without the first level of indentation.
     lines: Vec<String>,
 }
 
-/// All blocks with this keyword, except in tests. This relies on the formatting of rustfmt.
+/// Finds all `struct` or `impl` blocks, except in tests. This relies on the formatting of rustfmt.
 fn find_blocks(keyword: &str) -> Vec<Block> {
     let mut found = Vec::new();
     for file in rust_files("src/service")
@@ -92,7 +92,7 @@ fn find_blocks(keyword: &str) -> Vec<Block> {
     found
 }
 
-/// The name in the first line of a block; `None` for any other line.
+/// Parses the type name from the first line of a `struct` or `impl`; `None` for any other line.
 fn block_name<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
     let (before, rest) = line.split_once(keyword)?;
     let is_top =

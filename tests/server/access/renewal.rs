@@ -121,7 +121,7 @@ async fn console_password_change_requires_old_password() {
 
     let user = "username=nacos&password=battery%20staple";
     let response = server.post("/nacos/v1/auth/login", user).await;
-    let body: serde_json::Value = serde_json::from_str(&response.body).expect("a welcome");
+    let body: serde_json::Value = serde_json::from_str(&response.body).expect("a login response");
     let token = body["accessToken"].as_str().expect("a token");
     let back =
         format!("PUT /nacos/v3/auth/user?username=nacos&newPassword=correct%20horse&accessToken={token}");
@@ -146,7 +146,7 @@ async fn ended_session_is_not_renewed_by_any_node() {
         ("RNACOS_RAFT_NODE_ID", "2"),
         ("RNACOS_RAFT_JOIN_ADDR", address.as_str()),
     ];
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [&settings[..], &joining].concat();
     let second = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
     let used = format!("GET {SESSION_PATH}?active=true");

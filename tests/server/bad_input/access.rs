@@ -2,7 +2,7 @@
 
 use super::cases::{Case, RouteCases, case};
 
-/// Builds a case for a missing parameter, with the error message of the route's API version.
+/// Builds a test case for a missing parameter, with the error message of the route's API version.
 fn missing_param_case(path: &str, input: &str, name: &str, kind: &str) -> Case {
     if path.starts_with("/v1/") {
         let text = format!(

@@ -3,7 +3,7 @@
 use super::cases::{Case, RouteCases, case};
 use super::v3::pagination_cases;
 
-/// Builds a case for a missing parameter.
+/// Builds a test case for a missing parameter.
 fn missing_param_case(input: &str, name: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type String is not present");
     case(input, 400, text)

@@ -37,7 +37,7 @@ pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String
     }
 }
 
-/// Builds a case for a missing parameter, with the error message of API v1.
+/// Builds a test case for a missing parameter, with the error message of API v1.
 fn missing_param_case(input: impl Into<String>, name: &str, kind: &str) -> Case {
     let text = format!(
         "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"

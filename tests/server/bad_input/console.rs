@@ -6,7 +6,7 @@ use super::v3::{
     unparsable_value_case,
 };
 
-/// Builds a case for a missing parameter.
+/// Builds a test case for a missing parameter.
 fn missing_param_case(name: &str) -> Case {
     case(
         "",

@@ -1,5 +1,5 @@
-//! Invalid requests to those routes of API v2 and v3 that have no equivalent in the registry of v1: configs, imports,
-//! quotas and the cluster.
+//! Invalid requests to the API v2 and v3 routes that have no v1 naming equivalent: configs, imports, quotas
+//! and the cluster.
 
 use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
@@ -12,13 +12,13 @@ fn route_cases(method: &'static str, path: &'static str, cases: Vec<Case>) -> Ro
     }
 }
 
-/// Builds a case for a missing form field.
+/// Builds a test case for a missing form field.
 pub(crate) fn missing_field_case(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("\"data\":\"Required parameter '{name}' type {kind} is not present\"");
     case(input, 400, text)
 }
 
-/// Builds a case for a missing parameter of a controller method.
+/// Builds a test case for a missing parameter of a controller method.
 fn missing_param_case(input: &str, name: &str, kind: &str) -> Case {
     let text = format!("Required request parameter '{name}' for method parameter type {kind} is not present");
     case(input, 400, text)
@@ -124,7 +124,7 @@ fn batch_change_cases() -> Vec<Case> {
     ]
 }
 
-/// The two sets of routes for configs: one for administration tools, one for consoles.
+/// Invalid requests to the config routes of both the admin API and the console API.
 fn config_route_cases() -> Vec<RouteCases> {
     let right = "dataId=kept&groupName=g";
     let mut rows = Vec::new();
@@ -399,7 +399,7 @@ fn namespace_route_cases() -> Vec<RouteCases> {
         let name = "\"data\":\"required parameter 'namespaceName' is missing\"";
         let id = || missing_param_case("", "namespaceId", "String");
         let is_console = new == "customNamespaceId";
-        // Console routes return the error code of a filter.
+        // Console routes return the error code of Nacos' parameter check filter.
         let code = if is_console {
             "\"code\":20002"
         } else {
@@ -429,7 +429,7 @@ fn namespace_route_cases() -> Vec<RouteCases> {
     rows
 }
 
-/// Invalid names of an instance, or only of a service.
+/// Test cases with invalid names in instance requests or service requests.
 fn invalid_instance_name_cases(rest: &str) -> Vec<Case> {
     let with = |input: &str| format!("{input}&{rest}");
     vec![

@@ -28,7 +28,7 @@ impl Case {
         self.0["group"].as_str().unwrap_or_default()
     }
 
-    /// True if the response is not compared.
+    /// Whether this request only prepares data, so that its response is not compared.
     pub(crate) fn is_setup(&self) -> bool {
         self.0["setup"].as_bool() == Some(true)
     }
@@ -52,7 +52,7 @@ impl Case {
     }
 }
 
-/// Variables of one replay pass: a unique part for all names, and values saved from earlier responses.
+/// Variables of one replay pass: a unique ID used in all resource names, and values saved from earlier responses.
 #[derive(Debug)]
 pub(crate) struct ReplayPass {
     /// Address of the server.
@@ -63,7 +63,7 @@ pub(crate) struct ReplayPass {
     saved: HashMap<String, String>,
 }
 
-/// A response in which the unique part of names is masked.
+/// A response in which the per-run unique ID in resource names is masked.
 #[derive(Clone, Debug)]
 pub(crate) struct NormalizedResponse {
     /// HTTP status.
@@ -91,7 +91,7 @@ pub(crate) enum Body {
 }
 
 impl Body {
-    /// Name of the type in the recordings.
+    /// Name of the body format, as written in the recorded responses.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Body::Empty => "empty",
@@ -374,7 +374,7 @@ async fn exchange(address: SocketAddr, request: http::Request<Full<Bytes>>) -> h
         .await
         .expect("a connection");
     let connection = tokio::spawn(connection);
-    let response = sender.send_request(request).await.expect("an answer");
+    let response = sender.send_request(request).await.expect("a response");
     let (head, body) = response.into_parts();
     let body = body.collect().await.expect("a whole body").to_bytes();
     drop(sender);

@@ -19,7 +19,7 @@ use serde_json::{Value, json};
 /// HTTP clients expire after this time without a heartbeat. In Nacos it is 30 s.
 const HEARTBEAT_TIMEOUT: Duration = Duration::from_secs(20);
 
-/// An instance of a client.
+/// A service instance that a client registered with the mock Nacos.
 #[derive(Clone, Debug)]
 pub(crate) struct RegisteredInstance {
     pub(crate) ip: String,

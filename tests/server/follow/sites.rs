@@ -1,4 +1,4 @@
-//! Two sites: a cluster of three nodes with read-only copies of a namespace of another cluster.
+//! Multi-site replication: a three-node cluster keeps a read-only replica of a namespace of another cluster.
 
 use std::net::{Ipv4Addr, SocketAddr, TcpListener};
 
@@ -34,7 +34,7 @@ const PERSISTENT_INSTANCE_PATH: &str =
 const INSTANCE_LIST_PATH: &str =
     "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
 
-/// A site with a namespace, a config, and an instance of each kind.
+/// Starts the source cluster with a namespace, a config, and an ephemeral and a persistent instance.
 async fn start_first_site() -> TestServer {
     let ports = std::iter::repeat_with(ports::free);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
@@ -67,7 +67,7 @@ fn start_sync_path(first: &TestServer, namespaces: &str) -> String {
     format!("{SYNC_PATH}?readOnly=true&url=http://{url}&namespaces={namespaces}")
 }
 
-/// Ports of the instances of the service `shop`, and the site of each.
+/// Ports of the instances of the service `shop`, and the cluster that each came from.
 async fn shop_service_instances(at: SocketAddr) -> Vec<(u64, Option<String>)> {
     let page = get_data(at, &format!("{INSTANCE_LIST_PATH}&serviceName=shop")).await;
     let rows = page["pageItems"].as_array().cloned().unwrap_or_default();
@@ -140,7 +140,7 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn second_site_has_read_only_copies() {
+async fn replicated_namespace_is_read_only() {
     let first = start_first_site().await;
     let owner = format!("http://{}", first.address());
     let beat = |port| register_instance_path(port).replace("instance?", "instance/beat?");
@@ -199,7 +199,7 @@ async fn second_site_has_read_only_copies() {
         },
     )
     .await;
-    // Nothing was synced back, and the second site cannot itself be a sync source.
+    // Nothing was synced back, and the replica cluster cannot itself be a sync source.
     assert_eq!(shop_service_instances(first.address()).await, [(1, None)]);
     let listed = first
         .get("/nacos/v1/cs/configs?search=blur&dataId=&group=&pageNo=1&pageSize=9")

@@ -1,4 +1,4 @@
-//! Requests to the registry.
+//! Builders for the gRPC naming requests that the tests send.
 
 use proto::nacos::naming::{
     BatchInstanceRequest, Instance, InstanceRequest, ServiceListRequest, ServiceQueryRequest,
@@ -102,7 +102,7 @@ pub(crate) fn service_list_request(page: i32, size: i32) -> ServiceListRequest<'
 
 /// Timestamp of the service in a response or a push.
 pub(crate) fn service_timestamp(body: &Value) -> i64 {
-    body["serviceInfo"]["lastRefTime"].as_i64().expect("a stamp")
+    body["serviceInfo"]["lastRefTime"].as_i64().expect("a timestamp")
 }
 
 /// Ports of the instances in a response or a push.

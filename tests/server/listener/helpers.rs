@@ -26,7 +26,7 @@ pub(crate) struct Node {
 
 impl Node {
     pub(crate) async fn start(settings: &[(&str, &str)]) -> Node {
-        let directory = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let dir = directory.path().display().to_string();
         let base = [
             ("RNACOS_DATA_DIR", dir.as_str()),
@@ -103,7 +103,7 @@ impl Client {
         let response = sender
             .send_request(request.expect("a request"))
             .await
-            .expect("an answer");
+            .expect("a response");
         let (head, body) = response.into_parts();
         let body = body.collect().await.expect("a whole body").to_bytes();
         drop(sender);
@@ -196,7 +196,7 @@ pub(crate) fn poll_form(listening: &str) -> String {
     format!("Listening-Configs={listening}")
 }
 
-/// Makes a result readable, with `|` between fields and `;` after entries.
+/// Decodes a long poll response, replacing its control-character separators with printable ones.
 fn decode_poll_result(body: &str) -> String {
     assert!(body.is_empty() || body.ends_with('\n'), "{body:?}");
     body.trim_end().replace("%02", "|").replace("%01", ";")
@@ -215,7 +215,7 @@ struct LinkState {
 }
 
 impl Link {
-    /// Creates a link without a target.
+    /// Creates the proxy; its target address is set later.
     pub(crate) async fn new() -> Link {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");

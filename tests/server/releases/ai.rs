@@ -143,7 +143,7 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn undo_finds_last_use_of_reason_and_keeps_recreated_prompt() {
+async fn undo_by_message_picks_latest_release_and_keeps_recreated_prompt() {
     let site = ReleaseFixture::open().await;
     let nina = site.add_user("nina", "*:*:*", "rw").await;
     site.release(json!({"changes": [super::config_change("prod", "a", Some("1"))], "reason": "deploy"}))

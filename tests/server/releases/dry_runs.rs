@@ -223,7 +223,7 @@ async fn ai_registry_dry_run_matches_real_run() {
             assert_eq!(ai_registry_state(&site).await, before, "{about}");
         }
         seen.insert((response.0, response.1["proposal"].is_u64()));
-        // A result may contain a timestamp.
+        // Ignore the result in the comparison, since it may contain a timestamp.
         let without_result = |(status, mut data): (u16, Value)| {
             data.as_object_mut().map(|data| data.remove("result"));
             strip_generated_ids((status, data))

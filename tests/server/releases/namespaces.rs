@@ -1,4 +1,4 @@
-//! The settings of namespaces.
+//! Tests which users may change each namespace setting.
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ async fn set_namespace_setting(site: &ReleaseFixture, token: &str, name: &str, v
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn writers_set_expected_differences_and_administrators_set_color() {
+async fn namespace_settings_require_write_or_admin_permission() {
     let site = ReleaseFixture::open().await;
     let writer = site.add_user("nina", "prod:*:*", "rw").await;
     let reader = site.add_user("rita", "prod:g:config/a", "r").await;

@@ -94,7 +94,7 @@ async fn undo_keeps_later_changes() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn undo_requires_permissions_and_emergency_under_approval_rule() {
+async fn undo_requires_permissions_and_respects_approval_rule() {
     let site = ReleaseFixture::open().await;
     let (id, before) = release_everything(&site).await;
     let after = all_configs(&site).await;

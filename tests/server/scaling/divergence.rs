@@ -17,8 +17,8 @@ use support::wait::wait_until;
 const SKIPPED_DATA_ID: &str = "left-out";
 
 fn copy_directory(from: &Path, to: &Path) {
-    std::fs::create_dir_all(to).expect("a folder");
-    for entry in std::fs::read_dir(from).expect("a folder") {
+    std::fs::create_dir_all(to).expect("a directory");
+    for entry in std::fs::read_dir(from).expect("a directory") {
         let entry = entry.expect("an entry");
         let target = to.join(entry.file_name());
         match entry.file_type().expect("a type").is_dir() {
@@ -31,7 +31,7 @@ fn copy_directory(from: &Path, to: &Path) {
 /// Applies the log of a stopped node, but skips one publish while marking it as applied.
 fn apply_log_skipping_one_publish(dir: &Path) {
     let opened = DataDir::open(dir)
-        .expect("a folder")
+        .expect("a directory")
         .start(Options::default())
         .expect("opens");
     let from = opened.tables.applied_position().id.index.next();

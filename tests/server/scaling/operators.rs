@@ -171,7 +171,7 @@ async fn any_node_reports_and_rebalances_client_distribution() {
     let mut moved = 0;
     // The first three clients stay. Every other client is asked to reconnect exactly once.
     for (_, stream) in clients.iter_mut().skip(3) {
-        let push: Payload = stream.next().await.expect("the stream stands");
+        let push: Payload = stream.next().await.expect("the stream is open");
         assert_eq!(push.type_name(), "ConnectResetRequest");
         let to = body_of(&push);
         let there = format!(
@@ -207,7 +207,7 @@ async fn any_node_reports_client_caches() {
     let answering = tokio::spawn(async move {
         let mut asked = Vec::new();
         for _ in 0..3 {
-            let push = stream.next().await.expect("the stream stands");
+            let push = stream.next().await.expect("the stream is open");
             assert_eq!(push.type_name(), "ClientConfigMetricRequest");
             let question = body_of(&push);
             let response = json!({
@@ -251,8 +251,8 @@ async fn any_node_reports_client_caches() {
     cluster.stop().await;
 }
 
-/// A switch that is changed on any node takes effect on all, and survives a restart. If it was changed for a single
-/// node only, it is lost when that node stops.
+/// A naming switch that is changed on any node takes effect on all, and survives a restart. If it was changed
+/// for a single node only, it is lost when that node stops.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_apply_cluster_wide_or_per_node() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;

@@ -48,7 +48,7 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
         }
     };
     with_timeout("it catches up", knows).await;
-    // The registry may take a moment longer.
+    // The service registry may become ready slightly later than configs.
     wait_until("it is ready", async || readiness(address, "x").await == 200).await;
 }
 
@@ -62,7 +62,7 @@ async fn readiness(address: SocketAddr, program: &str) -> u16 {
     let mut response = String::new();
     with_timeout("an answer", socket.read_to_string(&mut response))
         .await
-        .expect("an answer");
+        .expect("a response");
     let status = response.split_whitespace().nth(1).expect("a status");
     status.parse().expect("a number")
 }

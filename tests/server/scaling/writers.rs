@@ -122,7 +122,7 @@ async fn write(
     let mut place = number;
     while !*shared.stop.borrow() {
         let address = {
-            let addresses = shared.addresses.lock().expect("nobody panics");
+            let addresses = shared.addresses.lock().expect("no thread panics");
             addresses[place % addresses.len()]
         };
         let content = format!("{} {}", output.len(), "x".repeat(200));

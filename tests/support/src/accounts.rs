@@ -12,7 +12,7 @@ pub const PASSWORD: &str = "correct horse";
 
 /// Starts a server that requires authentication for all routes and has an administrator.
 pub async fn server_with_auth() -> TestServer {
-    server_with_auth_in_dir(Arc::new(tempfile::tempdir().expect("a folder"))).await
+    server_with_auth_in_dir(Arc::new(tempfile::tempdir().expect("a directory"))).await
 }
 
 pub async fn server_with_auth_in_dir(dir: Arc<TempDir>) -> TestServer {
@@ -44,7 +44,7 @@ pub fn login_form(user: &str) -> String {
 
 pub async fn token(server: &TestServer, user: &str) -> String {
     let response = server.post("/nacos/v1/auth/login", &login_form(user)).await;
-    let body: Value = serde_json::from_str(&response.body).expect("a welcome");
+    let body: Value = serde_json::from_str(&response.body).expect("a login response");
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }

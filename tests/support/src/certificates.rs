@@ -21,7 +21,7 @@ impl CertificateAuthority {
         let key = KeyPair::generate().expect("a key");
         let mut about = certificate_params(name, &[]);
         about.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
-        let certificate = about.self_signed(&key).expect("an authority");
+        let certificate = about.self_signed(&key).expect("a CA certificate");
         let issuer = Issuer::new(about, key);
         CertificateAuthority { issuer, certificate }
     }

@@ -14,7 +14,7 @@ use raft::{Index, NodeId};
 use rnacos::server::{Server, Tuning};
 use tempfile::TempDir;
 
-/// Tuning with which the log is compacted after a few hundred small writes.
+/// Returns settings that compact the Raft log after a few hundred small writes.
 pub fn small_log_tuning() -> Tuning {
     Tuning {
         raft: raft::Config {
@@ -35,7 +35,7 @@ pub struct Node {
     join: Option<String>,
     /// Port for gRPC.
     port: u16,
-    /// A wrong port in RNACOS_RAFT_NODE_ADDR.
+    /// If set, the node advertises this incorrect port in RNACOS_RAFT_NODE_ADDR.
     pub wrong_port: Option<u16>,
     tuning: Tuning,
     /// The node's `RNACOS_FEATURE_LEVEL_MAX`.
@@ -49,7 +49,7 @@ impl Node {
     pub fn fresh(id: u64) -> Node {
         Node {
             id,
-            dir: Arc::new(tempfile::tempdir().expect("a folder")),
+            dir: Arc::new(tempfile::tempdir().expect("a directory")),
             join: None,
             port: ports::free(),
             wrong_port: None,
@@ -194,7 +194,7 @@ impl Cluster {
             .with_tuning(tuning)
             .try_start()
             .await
-            .expect("a founder");
+            .expect("a bootstrap node");
         let mut cluster = Cluster {
             nodes: vec![founder],
             tuning,

@@ -30,7 +30,7 @@ pub struct Client {
 pub enum CallOutcome {
     /// A response with the gRPC status OK.
     Response(Payload),
-    /// Another gRPC status with its message.
+    /// A gRPC status other than OK, with its message.
     Status(String, String),
     /// The stream was reset, or the connection was lost.
     Broken(h2::Error),
@@ -124,7 +124,7 @@ impl Client {
             "{:?}",
             json(&response)
         );
-        let check: ServerCheckResponse<'_> = response.read().expect("an answer");
+        let check: ServerCheckResponse<'_> = response.read().expect("a response");
         assert!(check.success && check.support_ability_negotiation);
         check.connection_id.into_owned()
     }
@@ -182,7 +182,7 @@ impl Client {
         }
         let trailers = body.trailers().await?.expect("trailers");
         assert_eq!(trailers["grpc-status"], "0");
-        let frame = decoder.next_frame().expect("a frame").expect("an answer");
+        let frame = decoder.next_frame().expect("a frame").expect("a response");
         Ok(CallOutcome::Response(
             Payload::decode(frame.message).expect("a payload"),
         ))
@@ -266,7 +266,7 @@ impl Stream {
     pub async fn next(&mut self) -> Option<Payload> {
         with_timeout("a push", self.try_next())
             .await
-            .expect("the stream stands or was ended")
+            .expect("the stream is open or closed")
     }
 
     pub async fn try_next(&mut self) -> Result<Option<Payload>, h2::Error> {

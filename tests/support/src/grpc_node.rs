@@ -18,7 +18,7 @@ pub struct Node {
 
 impl Node {
     pub async fn start() -> Node {
-        let directory = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let dir = directory.path().display().to_string();
         let settings = Settings::with(&[
             ("RNACOS_DATA_DIR", dir.as_str()),
@@ -60,7 +60,7 @@ impl Node {
     }
 }
 
-/// A registered client.
+/// A gRPC client that has completed the connection setup.
 pub struct Client {
     client: client::Client,
     stream: Stream,
@@ -121,7 +121,7 @@ impl Client {
 
     /// Waits for the next push.
     pub async fn expect_push(&mut self) -> Payload {
-        self.next_push().await.expect("the stream stands")
+        self.next_push().await.expect("the stream is open")
     }
 
     /// Waits for the next push. Returns `None` if the server has ended the stream.

@@ -44,7 +44,7 @@ struct ProviderState {
     /// Response overrides, by path.
     replaced: Mutex<HashMap<String, (u16, Value)>>,
     behavior: Mutex<ProviderBehavior>,
-    /// Nonce, challenge and redirect URL by code.
+    /// Nonce, challenge and redirect URL by authorization code.
     codes: Mutex<HashMap<String, [String; 3]>>,
     key_requests: AtomicUsize,
 }

@@ -16,9 +16,9 @@ use tempfile::TempDir;
 /// Directory with an archive for each released version.
 pub const RELEASED_FIXTURES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
 
-/// Unpacks the data directories of a released version: `one` and `three`.
+/// Unpacks the data directories of a released version: `one` (single node) and `three` (cluster).
 pub fn unpack(release: &str) -> TempDir {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let packed = Path::new(RELEASED_FIXTURES_DIR).join(format!("{release}.tar.gz"));
     let mut tar = Command::new("tar");
     let unpacked = tar.arg("-xzf").arg(packed).current_dir(dir.path()).status();
@@ -149,7 +149,7 @@ impl Node {
         socket.write_all(request.as_bytes()).ok()?;
         let mut response = Vec::new();
         socket.read_to_end(&mut response).ok()?;
-        // Some bodies are archives.
+        // Decode lossily, because some response bodies are binary archives.
         let response = String::from_utf8_lossy(&response);
         let (head, body) = response.split_once("\r\n\r\n")?;
         let mut response = ProcessResponse {

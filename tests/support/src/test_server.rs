@@ -52,7 +52,7 @@ impl TestServer {
 
     /// Starts a server, and returns as soon as it listens.
     pub async fn start(settings: &[(&str, &str)]) -> TestServer {
-        TestServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a folder")), settings).await
+        TestServer::start_in_directory(Arc::new(tempfile::tempdir().expect("a directory")), settings).await
     }
 
     async fn wait_until_ready(&self) {

@@ -1,4 +1,4 @@
-//! Commands for services and instances.
+//! Generates and validates Raft log commands for services and instances.
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ pub(super) const NAMING_COMMAND_KIND_COUNT: usize = 10;
 pub(super) struct NamesInCommand<'a>(&'a ServiceKey, Vec<&'a str>);
 
 impl NamesInCommand<'_> {
-    /// Checks that all names can be part of a row's key, and that the service can be read back from it.
+    /// Whether all names are valid in a storage key, and the service name can be parsed back from that key.
     pub(super) fn is_storable(&self) -> bool {
         let NamesInCommand(service, names) = self;
         // If a group ends with half of a separator, the key would be read as another service. Such a key cannot be
@@ -91,7 +91,7 @@ pub(super) fn numbers_are_valid(command: &Command) -> bool {
     }
 }
 
-/// Generates a command of this kind.
+/// Generates a naming command of the given type from fuzz input.
 pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
     match kind {
         0 => Command::Naming(NamingCommand::InstancePut {

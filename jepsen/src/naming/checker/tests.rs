@@ -1,10 +1,10 @@
-//! Tests of the checker with correct records, and with the same records after a single change that makes them wrong.
+//! Tests the naming checker with valid histories, and with the same histories made invalid by one change.
 
 use super::super::record::RegistrationEnd;
 use super::*;
 use crate::chaos::history::{FaultSpan, Outage};
 
-/// Builds a record of one service on three nodes. Times are in milliseconds.
+/// Builds a test history of one service on three nodes. Times are in milliseconds.
 struct RecordBuilder(RunRecord);
 
 const MS: Micros = 1_000;
@@ -118,7 +118,7 @@ fn valid_registration_is_checked_and_passes() {
 }
 
 #[test]
-fn instance_vanishing_from_list_is_loss() {
+fn live_instance_missing_from_list_is_violation() {
     let lost = |created: RecordBuilder| {
         created
             .with_registration(1, ClientProtocol::Http, 1000)
@@ -126,17 +126,17 @@ fn instance_vanishing_from_list_is_loss() {
             .with_lists(1, Some(1), 1100, 4000)
             .with_lists(1, None, 4000, 4100)
     };
-    lost(RecordBuilder::new()).assert_fails("loss");
-    // The loss is a violation even if a link is cut or another node crashed.
-    lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("loss");
-    lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("loss");
-    // The loss is allowed if the node itself crashed. The node may be missing the instance until the links
+    lost(RecordBuilder::new()).assert_fails("missing instance");
+    // A missing instance is a violation even if a link is cut or another node crashed.
+    lost(RecordBuilder::new().with_outage(Outage::Cut(0, 1), 3000, 4050)).assert_fails("missing instance");
+    lost(RecordBuilder::new().with_outage(Outage::Dead(0), 3000, 4050)).assert_fails("missing instance");
+    // A missing instance is allowed if the node itself crashed. The node may be missing the instance until the links
     // are healed.
     lost(RecordBuilder::new().with_outage(Outage::Dead(1), 3000, 3990)).assert_passes();
 }
 
 #[test]
-fn instance_must_be_listed_after_quiet_period() {
+fn instance_must_be_listed_after_fault_free_period() {
     let made = |faults: bool| {
         let made = RecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
@@ -147,11 +147,11 @@ fn instance_must_be_listed_after_quiet_period() {
             made
         }
     };
-    made(false).assert_fails("loss");
+    made(false).assert_fails("missing instance");
     made(true).assert_passes();
     made(true)
         .with_lists(1, None, 14_000, 14_500)
-        .assert_fails("loss");
+        .assert_fails("missing instance");
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn instance_without_heartbeats_may_expire() {
             .with_lists(1, Some(1), 1100, 20_000)
             .with_lists(1, None, 20_000, 20_500)
     };
-    made(20_000).assert_fails("loss");
+    made(20_000).assert_fails("missing instance");
     // No heartbeat was acknowledged for ten seconds.
     made(9000).assert_passes();
 }
@@ -177,7 +177,7 @@ fn heartbeat_for_known_instance_must_not_return_20404() {
             .with_registration_end(1, EndReason::Forgotten, at)
             .with_lists(0, Some(1), 1100, at - 100)
     };
-    made(9000).assert_fails("loss");
+    made(9000).assert_fails("missing instance");
     made(5000).assert_passes();
     made(9000)
         .with_outage(Outage::Cut(1, 2), 2000, 8900)
@@ -232,7 +232,7 @@ fn instance_must_stay_listed_if_its_node_died() {
             made
         }
     };
-    made(true).assert_fails("loss");
+    made(true).assert_fails("missing instance");
     made(false).assert_passes();
     // The client tried to remove the instance afterwards.
     made(true)
@@ -252,17 +252,17 @@ fn reappearing_deregistered_instance_is_violation() {
             .with_lists(1, None, 2100, 3000)
             .with_lists(1, Some(1), 3000, 3200)
     };
-    ghost(RecordBuilder::new()).assert_fails("ghost");
+    ghost(RecordBuilder::new()).assert_fails("stale instance");
     // A request with an unknown outcome may have registered the instance again.
     ghost(RecordBuilder::new().with_unknown_request(1500)).assert_passes();
     // Another node acknowledged a heartbeat shortly before. If the two nodes are disconnected, its record may have the
-    // higher stamp.
+    // higher timestamp.
     ghost(RecordBuilder::new())
         .with_heartbeats(1, 1980, 1990)
         .assert_passes();
     ghost(RecordBuilder::new())
         .with_heartbeats(1, 1900, 1910)
-        .assert_fails("ghost");
+        .assert_fails("stale instance");
     // The client may be registering again.
     ghost(RecordBuilder::new())
         .with_registration(2, ClientProtocol::Http, 2950)
@@ -284,11 +284,11 @@ fn late_registration_may_be_listed_until_removal_arrives() {
             .with_lists(1, Some(1), 6500, shown_to)
     };
     made(6900).assert_passes();
-    made(20_000).assert_fails("ghost");
+    made(20_000).assert_fails("stale instance");
 }
 
 #[test]
-fn dead_instance_must_not_reappear_after_quiet_period() {
+fn dead_instance_must_not_reappear_after_fault_free_period() {
     let made = |lacked_until| {
         RecordBuilder::new()
             .with_registration(1, ClientProtocol::Grpc, 1000)
@@ -299,7 +299,7 @@ fn dead_instance_must_not_reappear_after_quiet_period() {
     };
     // The node may have been missing the instance only because of the cut link.
     made(8000).assert_passes();
-    made(30_000).assert_fails("ghost");
+    made(30_000).assert_fails("stale instance");
     made(30_000).with_unknown_request(1900).assert_passes();
 }
 
@@ -312,7 +312,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
             .with_lists(1, Some(1), 1100, to)
     };
     late(RecordBuilder::new(), 7000).assert_passes();
-    late(RecordBuilder::new(), 20_000).assert_fails("ghost");
+    late(RecordBuilder::new(), 20_000).assert_fails("stale instance");
     // After a fault the instance may stay for its timeout and the grace period.
     late(
         RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
@@ -323,7 +323,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
         RecordBuilder::new().with_outage(Outage::Cut(0, 1), 1500, 9000),
         100_000,
     )
-    .assert_fails("ghost");
+    .assert_fails("stale instance");
     // The instance may also stay listed while the records of a node that died earlier are still kept.
     let kept = |to| {
         RecordBuilder::new()
@@ -334,13 +334,13 @@ fn instance_listed_past_removal_deadline_is_violation() {
             .with_lists(1, Some(1), 1100, to)
     };
     kept(20_000).assert_passes();
-    kept(100_000).assert_fails("ghost");
+    kept(100_000).assert_fails("stale instance");
     let deregistered = RecordBuilder::new()
         .with_registration(1, ClientProtocol::Http, 1000)
         .with_registration_end(1, EndReason::Deregistered, 2000)
         .with_outage(Outage::Cut(0, 1), 1500, 9000)
         .with_lists(1, Some(1), 1100, 16_000);
-    deregistered.assert_fails("ghost");
+    deregistered.assert_fails("stale instance");
 }
 
 #[test]
@@ -362,7 +362,7 @@ fn stamps_are_monotonic_and_increase_on_change() {
     };
     with([5, 5], [1, 1]).assert_passes();
     with([5, 6], [1, 2]).assert_passes();
-    with([6, 5], [1, 1]).assert_fails("stamp");
+    with([6, 5], [1, 1]).assert_fails("bad timestamp");
     assert!(!with([5, 5], [1, 2]).violations().is_empty());
     assert!(!with([6, 5], [1, 2]).violations().is_empty());
     // The two requests overlapped, so either response may be the newer one.
@@ -388,8 +388,8 @@ fn pushes_are_monotonic_and_match_lists() {
         created
     };
     with(&[push(1, 1, 5, 1), push(1, 2, 6, 2), push(2, 3, 5, 1)]).assert_passes();
-    with(&[push(1, 1, 6, 2), push(1, 2, 5, 1)]).assert_fails("stamp");
-    with(&[push(1, 1, 5, 1), push(2, 2, 5, 2)]).assert_fails("stamp");
+    with(&[push(1, 1, 6, 2), push(1, 2, 5, 1)]).assert_fails("bad timestamp");
+    with(&[push(1, 1, 5, 1), push(2, 2, 5, 2)]).assert_fails("bad timestamp");
 }
 
 #[test]

@@ -1,4 +1,4 @@
-//! Requests for the features of feature level 3 and later.
+//! Recorded requests for the APIs that require cluster feature level 3 or later.
 
 use serde_json::{Map, Value, json};
 use support::process::Node;

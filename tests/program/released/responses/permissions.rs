@@ -72,7 +72,7 @@ pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> 
     responses
 }
 
-/// The rows of a page, with these fields. A single field is not put into a list.
+/// Extracts these fields from each row of a paginated response. A single field is returned as a scalar.
 fn page_rows(body: &str, fields: &[&str]) -> Value {
     let page = body_as_json(body);
     let mut rows = map_rows(&page["pageItems"], |row| match fields {
