@@ -71,10 +71,12 @@ async fn compare_inserts(nodes: &mut NodePair<'_>, count: u32) -> anyhow::Result
 async fn compare_filled(nodes: NodePair<'_>, query_slices: usize) -> anyhow::Result<Step> {
     settle(&nodes).await?;
     let memory = [nodes[0].bytes_per_config()?, nodes[1].bytes_per_config()?];
+    // Limit the updates, so that they do not make a small reference node large.
+    let writes = WRITES_PER_SLICE.min(nodes[1].filled.div_ceil(100));
     let mut updates = [[0.0; 2]; UPDATE_SLICES];
     for (slice, pair) in updates.iter_mut().enumerate() {
         for index in alternating_order(2, slice) {
-            pair[index] = nodes[index].sample_update(WRITES_PER_SLICE).await?;
+            pair[index] = nodes[index].sample_update(writes).await?;
         }
     }
     settle(&nodes).await?;
