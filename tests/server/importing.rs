@@ -245,7 +245,7 @@ async fn uploaded_r_nacos_export_file_is_imported() {
         "{done:#}"
     );
     let other = upload(b"PK").await;
-    assert_eq!(other["report"]["brokenOff"], "not an r-nacos transfer file");
+    assert_eq!(other["report"]["brokenOff"], "not an r-nacos export file");
     server.close().await;
 }
 

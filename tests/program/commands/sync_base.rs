@@ -185,7 +185,7 @@ fn last_synced_state_does_not_apply_to_another_registry() {
     let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
     let planned = sides.target.run_ok(&format!("follow nacos {remote} --dry-run"));
     assert!(
-        planned.starts_with("There is no sync base") && planned.contains("0 writes to this cluster"),
+        planned.starts_with("There is no last-synced state") && planned.contains("0 writes to this cluster"),
         "{planned}"
     );
     sides

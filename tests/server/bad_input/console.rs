@@ -190,7 +190,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     row(
         "POST",
         base,
-        vec![case("", 400, "invalid list of sync base entries")],
+        vec![case("", 400, "invalid list of last-synced state entries")],
     );
     row(
         "PUT",
@@ -286,7 +286,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("namespaceId=nosuch&colour=red", 404, "not exist"),
         case("colour=pink", 400, "expected red, orange"),
         case("allow=x", 400, "allow must be a JSON array"),
-        case("allow=%5B%22%22%5D", 400, "a key must be 1 to"),
+        case("allow=%5B%22%22%5D", 400, "config key must be 1 to"),
     ];
     row("PUT", "/v3/console/rnacos/namespaces", settings);
     let syntax = "/v3/console/rnacos/syntax";
@@ -308,7 +308,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             vec![case(
                 "",
                 400,
-                "the request body must be a JSON object with changes",
+                "the request body must be a JSON object with a `changes` field",
             )],
         );
     }
@@ -320,7 +320,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         vec![case(
             "",
             400,
-            "the request body must be a JSON object with changes",
+            "the request body must be a JSON object with a `changes` field",
         )],
     );
     let decide = vec![

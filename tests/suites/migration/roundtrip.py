@@ -68,7 +68,7 @@ class RoundTrip:
         self.workload.separate(False)
         began = time.monotonic()
         said = self.rnacos("follow", "nacos", ",".join(self.urls), "--namespaces", self.namespace, "--take-over")
-        must(said.code == 0 and "no sync base" not in said.out, f"follow does not begin with a base: {said}")
+        must(said.code == 0 and "no last-synced state" not in said.out, f"follow does not begin with a base: {said}")
         self.wait_compared(began)
 
     def wait_compared(self, since: float) -> None:

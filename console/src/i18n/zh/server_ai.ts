@@ -13,7 +13,7 @@ export const ofAi: Record<string, string> = {
   '{}/{}: {}; nothing was changed': '{1}/{2}：{3}；未做任何更改',
   'version {} not found': '版本 {1} 不存在',
   'version {} has the label {}: move or remove the label first': '版本 {1} 带有标签 {2}：请先移动或删除该标签',
-  'a resource can have at most {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep': '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
+  'a prompt or skill can have at most {} versions: delete old ones with `rnacos prompt rm` or `skill rm` and --keep': '最多 {1} 个版本：请用 rnacos prompt rm 或 skill rm 加 --keep 删除旧版本',
   'failed to read prompt: {}': '无法读取提示词：{1}',
   'failed to parse a prompt: {}': '无法读取提示词：{1}',
   'exists only in this cluster': '仅存在于此处',

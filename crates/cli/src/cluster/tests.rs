@@ -352,8 +352,8 @@ fn divergence_is_reported_once_with_diverged_member() {
     assert_eq!(
         view.attention,
         [
-            "the data of node 2 differs from that of node 1, 3 since log entry 30 (last identical at entry 29), which \
-             matches the majority: stop node 2, run `rnacos cluster remove 2` on another member, move its data directory \
+            "the data of node 2 differs from that of node 1, 3 since log entry 30 (last identical at entry 29); node 2 \
+             is in the minority: stop it, run `rnacos cluster remove 2` on another member, move its data directory \
              away (it may contain writes that the other nodes do not have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
         ]
     );
