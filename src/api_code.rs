@@ -52,7 +52,7 @@ pub fn http_status(error: &Error) -> u16 {
         Error::NotFound(_) | Error::NoNamespace { .. } => 404,
         Error::Denied(_) | Error::NeedsApproval => 403,
         Error::Conflict(_) => 409,
-        Error::Ai { refusal, .. } => ai_code(*refusal).0,
+        Error::Ai { refusal, .. } => ai_error_code(*refusal).0,
         Error::CasMismatch | Error::Internal(_) => 500,
         Error::TooLarge(_) => 413,
         Error::Unavailable(_) | Error::Overloaded(_) => 503,
@@ -135,9 +135,9 @@ pub fn to_v2_error(error: &Error) -> CodedError {
         Error::NamespaceTaken { .. } | Error::NamespaceIllegal(_) => (22_000, "illegal namespace"),
         Error::CasMismatch | Error::Conflict(_) => (20_005, "resource conflict"),
         Error::Gray { code, .. } => (*code, "gray version error"),
-        Error::Naming { refusal, .. } => naming_code(*refusal),
+        Error::Naming { refusal, .. } => naming_error_code(*refusal),
         Error::Ai { refusal, .. } => {
-            let (_, code, message) = ai_code(*refusal);
+            let (_, code, message) = ai_error_code(*refusal);
             (code, message)
         }
         Error::TooLarge(_) => (5_034, "over max size"),
@@ -202,7 +202,7 @@ fn missing_field_message(name: &str, kind: &str) -> String {
 }
 
 /// Code and short message for a rejected naming request, as recorded from Nacos 3.0.3.
-fn naming_code(rejection: NamingRejection) -> (i32, &'static str) {
+fn naming_error_code(rejection: NamingRejection) -> (i32, &'static str) {
     match rejection {
         // Also recorded from Nacos 2.5.1.
         NamingRejection::Weight => (21_001, "weight error"),
@@ -219,7 +219,7 @@ fn naming_code(rejection: NamingRejection) -> (i32, &'static str) {
 }
 
 /// HTTP status, code and short message for a rejected AI registry request.
-fn ai_code(rejection: AiRejection) -> (u16, i32, &'static str) {
+fn ai_error_code(rejection: AiRejection) -> (u16, i32, &'static str) {
     match rejection {
         AiRejection::NoServer => (404, 50_000, "MCP server not found"),
         AiRejection::NoServerVersion => (404, 50_001, "MCP server version not found"),
@@ -260,7 +260,7 @@ pub fn to_grpc_error(error: &Error) -> GrpcError {
         Error::Denied(_) | Error::NeedsApproval => (403, false),
         Error::NotFound(_) | Error::NoNamespace { .. } => (404, false),
         Error::Conflict(_) => (409, false),
-        Error::Ai { refusal, .. } => (ai_code(*refusal).0.into(), false),
+        Error::Ai { refusal, .. } => (ai_error_code(*refusal).0.into(), false),
         Error::CasMismatch | Error::Indeterminate(_) => (500, false),
         Error::Overloaded(_) => (503, false),
         Error::Unavailable(_) => (503, true),

@@ -52,7 +52,7 @@ mod stream;
 mod unsupported;
 
 pub use connection::{Client, ClientSetup, Connections};
-pub use gateway::{Gateway, counters};
+pub use gateway::{Gateway, new_metrics};
 pub use push::PushError;
 
 #[cfg(test)]

@@ -41,7 +41,7 @@ mod naming;
 pub use server::{HttpAcceptor, Port, StartupState, serve};
 
 /// Creates the request metrics for all HTTP routes.
-pub fn counters() -> engine::metrics::HttpMetrics {
+pub fn new_metrics() -> engine::metrics::HttpMetrics {
     let routes = table::ROUTES.iter();
     engine::metrics::HttpMetrics::new(routes.map(|route| (route.method.as_str(), route.path)))
 }

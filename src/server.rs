@@ -27,7 +27,7 @@ use crate::service::Services;
 use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::{ClusterToken, PeerServer};
-use engine::consensus::{Handle, Node, NodeParts};
+use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
 use engine::settings::Settings;
@@ -104,7 +104,7 @@ impl Server {
         let observers = ports.serve_probes_during(observers).await?;
         let server = connections.connect(&observers.discovery);
 
-        let core = build_consensus_parts(opened, state, &connections, &observers, &tuning, &node);
+        let core = build_consensus_dependencies(opened, state, &connections, &observers, &tuning, &node);
         let (handle, writer) = start_consensus(core, &connections, &reader, &node)?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -140,7 +140,7 @@ impl Server {
             handle,
             feature_level: settings.cluster.feature_level_max.unwrap_or(level).min(level),
             settings,
-            verifier: reader.verifier().clone(),
+            verifier: reader.table_verifier().clone(),
             reader: Arc::downgrade(&reader),
             is_repair_due,
             stale_data_dir: connections.peers.watch_stale_data_dir(),
@@ -183,7 +183,7 @@ impl Server {
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access_directory();
-            let has_logins = directory.is_initialized() && directory.secret().is_some();
+            let has_logins = directory.is_initialized() && directory.generated_secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
@@ -236,7 +236,7 @@ impl Server {
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.shut_down_components().await;
-        let dir = start::data_dir::relock(&settings).await?;
+        let dir = start::data_dir::reacquire_lock(&settings).await?;
         Ok(run_blocking(move || dir.mark_as_stale_copy(seen)).await??)
     }
 
@@ -278,7 +278,7 @@ impl Server {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.shut_down_components().await;
-        start::data_dir::open(start::data_dir::relock(&settings).await?, &settings, true)
+        start::data_dir::open(start::data_dir::reacquire_lock(&settings).await?, &settings, true)
             .await
             .map(drop)
     }
@@ -337,7 +337,7 @@ impl Server {
 
 /// Starts the raft core and attaches it to the peer server. Returns its handle and the metrics of the log writer.
 fn start_consensus(
-    parts: NodeParts,
+    parts: NodeParams,
     connections: &PeerConnections,
     reader: &Arc<Reader>,
     node: &Shutdown,
@@ -371,15 +371,15 @@ fn serve_grpc(
     gateway
 }
 
-fn build_consensus_parts(
+fn build_consensus_dependencies(
     opened: OpenedStorage,
     state: State,
     connections: &PeerConnections,
     observers: &Observers,
     tuning: &Tuning,
     node: &Shutdown,
-) -> NodeParts {
-    NodeParts {
+) -> NodeParams {
+    NodeParams {
         config: tuning.raft,
         identity: opened.identity,
         recovered: opened.recovered,

@@ -1,13 +1,13 @@
 //! Simulates disk errors: flipped bits, sectors that read as zeros, and truncated files.
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Number of bytes that a disk writes as a unit.
 pub const SECTOR_BYTES: usize = 512;
 
 /// A single corruption of a file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Damage {
+pub enum FileCorruption {
     /// A bit is flipped.
     Flip {
         /// Offset of the flipped bit in the file, in bits.
@@ -25,20 +25,20 @@ pub enum Damage {
     },
 }
 
-impl Damage {
+impl FileCorruption {
     /// Chooses a corruption for a file of `length` bytes from the input; `None` if the file is empty.
-    pub fn choose(input: &mut Input<'_>, length: usize) -> Option<Damage> {
+    pub fn from_input(input: &mut FuzzInput<'_>, length: usize) -> Option<FileCorruption> {
         if length == 0 {
             return None;
         }
-        Some(match input.u8() % 4 {
-            0 | 1 => Damage::Flip {
+        Some(match input.read_u8() % 4 {
+            0 | 1 => FileCorruption::Flip {
                 bit: input.number_below(length) * 8 + input.number_below(8),
             },
-            2 => Damage::Zero {
+            2 => FileCorruption::Zero {
                 sector: input.number_below(length.div_ceil(SECTOR_BYTES)),
             },
-            _ => Damage::Truncate {
+            _ => FileCorruption::Truncate {
                 length: input.number_below(length),
             },
         })
@@ -47,17 +47,17 @@ impl Damage {
     /// Corrupts `bytes`. Has no effect if the position is past an earlier truncation.
     pub fn apply(self, bytes: &mut Vec<u8>) {
         match self {
-            Damage::Flip { bit } => {
+            FileCorruption::Flip { bit } => {
                 if let Some(byte) = bytes.get_mut(bit / 8) {
                     *byte ^= 1 << (bit % 8);
                 }
             }
-            Damage::Zero { sector } => {
+            FileCorruption::Zero { sector } => {
                 let start = (sector * SECTOR_BYTES).min(bytes.len());
                 let end = (start + SECTOR_BYTES).min(bytes.len());
                 bytes[start..end].fill(0);
             }
-            Damage::Truncate { length } => bytes.truncate(length),
+            FileCorruption::Truncate { length } => bytes.truncate(length),
         }
     }
 }

@@ -7,10 +7,10 @@ use raft::{
     AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
     EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase, Member, Message, NodeId,
     Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
-    SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest,
+    SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest,
 };
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// State of the receiving node. Generated messages have similar terms and indices, so that they reach more of its
 /// code.
@@ -49,34 +49,34 @@ impl ReceiverState {
 }
 
 /// Returns the incarnation (the ID of its data directory) of a node in a generated cluster.
-pub fn incarnation(id: u64) -> Incarnation {
+pub fn node_incarnation(id: u64) -> Incarnation {
     Incarnation(70 + id)
 }
 
 /// Builds the membership record of a node in a generated cluster.
-pub fn member(id: u64) -> Member {
+pub fn build_member(id: u64) -> Member {
     Member {
         id: NodeId(id),
-        incarnation: incarnation(id),
+        incarnation: node_incarnation(id),
         address: format!("10.0.0.{id}:9848"),
     }
 }
 
 /// Builds a Raft membership with these voters.
-pub fn membership(voters: impl IntoIterator<Item = u64>) -> Configuration {
+pub fn membership_with_voters(voters: impl IntoIterator<Item = u64>) -> Configuration {
     let voters: BTreeSet<NodeId> = voters.into_iter().map(NodeId).collect();
     Configuration {
-        members: voters.iter().map(|id| (*id, member(id.0))).collect(),
+        members: voters.iter().map(|id| (*id, build_member(id.0))).collect(),
         voters,
         ..Configuration::default()
     }
 }
 
 /// Generates a Raft message of any type.
-pub fn arbitrary_message(input: &mut Input<'_>, near: &ReceiverState) -> Message {
+pub fn arbitrary_message(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Message {
     let term = arbitrary_term(input, near);
     let sender = arbitrary_sender(input);
-    let body = arbitrary_body(input, near, term);
+    let body = arbitrary_message_body(input, near, term);
     Message {
         sender,
         term: Term(term),
@@ -84,18 +84,18 @@ pub fn arbitrary_message(input: &mut Input<'_>, near: &ReceiverState) -> Message
     }
 }
 
-fn arbitrary_sender(input: &mut Input<'_>) -> Sender {
-    let id = match input.u8() {
+fn arbitrary_sender(input: &mut FuzzInput<'_>) -> Sender {
+    let id = match input.read_u8() {
         byte @ 0..=239 => 2 + u64::from(byte) % 2,
         byte => u64::from(byte) % 6,
     };
-    let odd = input.u8();
+    let odd = input.read_u8();
     Sender {
         id: NodeId(id),
         incarnation: if odd == 0xff {
-            Incarnation(input.number())
+            Incarnation(input.read_number())
         } else {
-            incarnation(id)
+            node_incarnation(id)
         },
         boot: Boot(1 + u64::from(odd & 3)),
         suspicion: (odd & 0x1c == 0x1c).then_some(Boot(1)),
@@ -108,31 +108,31 @@ fn arbitrary_sender(input: &mut Input<'_>) -> Sender {
 }
 
 /// Generates a term: the node's current term, a slightly higher or lower term, or an arbitrary value.
-fn arbitrary_term(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
-    match input.u8() {
+fn arbitrary_term(input: &mut FuzzInput<'_>, near: &ReceiverState) -> u64 {
+    match input.read_u8() {
         0..=159 => near.term,
         160..=199 => near.term.saturating_add(1),
         200..=219 => near.term.saturating_add(2),
         220..=239 => near.term.saturating_sub(1),
-        _ => input.number(),
+        _ => input.read_number(),
     }
 }
 
 /// Generates an index in or near the log.
-fn arbitrary_index(input: &mut Input<'_>, near: &ReceiverState) -> u64 {
-    match input.u8() {
+fn arbitrary_index(input: &mut FuzzInput<'_>, near: &ReceiverState) -> u64 {
+    match input.read_u8() {
         byte @ 0..=239 => near
             .last_index()
             .saturating_add(3)
             .saturating_sub(u64::from(byte) % 16),
-        _ => input.number(),
+        _ => input.read_number(),
     }
 }
 
-fn arbitrary_entry_id(input: &mut Input<'_>, near: &ReceiverState) -> EntryId {
+fn arbitrary_entry_id(input: &mut FuzzInput<'_>, near: &ReceiverState) -> EntryId {
     let index = arbitrary_index(input, near);
     match near.log_position_at(index) {
-        Some(point) if !input.one_in(4) => point.id,
+        Some(point) if !input.chance_one_in(4) => point.id,
         _ => EntryId {
             term: Term(arbitrary_term(input, near)),
             index: Index(index),
@@ -140,21 +140,21 @@ fn arbitrary_entry_id(input: &mut Input<'_>, near: &ReceiverState) -> EntryId {
     }
 }
 
-fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Body {
-    match input.u8() % 22 {
-        0 => Body::PreVote(vote_request(input, near, term.saturating_add(1))),
-        1 => Body::PreVoteReply(vote_reply(input, near)),
-        2 => Body::Vote(vote_request(input, near, term)),
-        3 | 4 => Body::VoteReply(vote_reply(input, near)),
+fn arbitrary_message_body(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> Body {
+    match input.read_u8() % 22 {
+        0 => Body::PreVote(arbitrary_vote_request(input, near, term.saturating_add(1))),
+        1 => Body::PreVoteReply(arbitrary_vote_reply(input, near)),
+        2 => Body::Vote(arbitrary_vote_request(input, near, term)),
+        3 | 4 => Body::VoteReply(arbitrary_vote_reply(input, near)),
         5..=9 => Body::Append(arbitrary_append(input, near, term)),
-        10 => Body::AppendReply(append_reply(input, near)),
+        10 => Body::AppendReply(arbitrary_append_reply(input, near)),
         11 => Body::Heartbeat(arbitrary_heartbeat(input, near)),
         12 => Body::HeartbeatReply(HeartbeatReply {
-            round: input.number(),
+            round: input.read_number(),
             durable: Index(arbitrary_index(input, near)),
         }),
         13..=15 => Body::Snapshot(arbitrary_snapshot_chunk(input, near)),
-        16 => Body::SnapshotReply(snapshot_reply(input, near)),
+        16 => Body::SnapshotReply(arbitrary_snapshot_reply(input, near)),
         17 => Body::Forward(
             (0..input.number_below(4))
                 .map(|_| arbitrary_proposal(input))
@@ -167,24 +167,24 @@ fn arbitrary_body(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Bod
         ),
         19 => arbitrary_read_index_body(input, near),
         20 => Body::TimeoutNow,
-        _ => Body::Cleared(SuspicionCleared {
-            suspicion: Boot(1 + u64::from(input.u8() % 3)),
-            boot: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
+        _ => Body::Cleared(DataLossRepaired {
+            suspicion: Boot(1 + u64::from(input.read_u8() % 3)),
+            boot: Boot(near.boot.saturating_sub(u64::from(input.chance_one_in(4)))),
         }),
     }
 }
 
 /// Generates a Raft heartbeat. The receiver's matched entry is derived from the other fields, because
 /// consuming more fuzz input would change the meaning of the existing corpus.
-fn arbitrary_heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat {
+fn arbitrary_heartbeat(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Heartbeat {
     let commit = Index(arbitrary_index(input, near));
-    let round = input.number();
+    let round = input.read_number();
     let entry = EntryId {
         term: Term(round / 4 % 4),
         index: commit,
     };
     let last_acknowledged = (round % 4 == 3).then(|| AcknowledgedEntry {
-        incarnation: incarnation(1),
+        incarnation: node_incarnation(1),
         entry,
     });
     Heartbeat {
@@ -195,9 +195,9 @@ fn arbitrary_heartbeat(input: &mut Input<'_>, near: &ReceiverState) -> Heartbeat
     }
 }
 
-fn snapshot_reply(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotReply {
+fn arbitrary_snapshot_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> SnapshotReply {
     let last = arbitrary_entry_id(input, near);
-    let next_offset = input.number();
+    let next_offset = input.read_number();
     SnapshotReply {
         last,
         next_offset,
@@ -206,26 +206,26 @@ fn snapshot_reply(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotReply 
     }
 }
 
-fn vote_request(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
+fn arbitrary_vote_request(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
     VoteRequest {
-        term: Term(if input.one_in(16) { input.number() } else { term }),
+        term: Term(if input.chance_one_in(16) { input.read_number() } else { term }),
         last: arbitrary_entry_id(input, near),
-        transfer: input.one_in(4),
+        transfer: input.chance_one_in(4),
     }
 }
 
-fn vote_reply(input: &mut Input<'_>, near: &ReceiverState) -> VoteReply {
+fn arbitrary_vote_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> VoteReply {
     VoteReply {
         term: Term(arbitrary_term(input, near)),
-        granted: !input.one_in(4),
+        granted: !input.chance_one_in(4),
     }
 }
 
-fn arbitrary_append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> Append {
+fn arbitrary_append(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> Append {
     let previous = arbitrary_entry_id(input, near);
     let mut before = near.log_position_at(previous.index.0).unwrap_or(LogBase {
         id: previous,
-        checksum: Checksum(input.u32()),
+        checksum: Checksum(input.read_u32()),
     });
     let mut entries = Vec::new();
     for _ in 0..input.number_below(5) {
@@ -236,7 +236,7 @@ fn arbitrary_append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> A
         };
         entries.push(entry);
     }
-    if input.one_in(16) && !entries.is_empty() {
+    if input.chance_one_in(16) && !entries.is_empty() {
         let place = input.number_below(entries.len());
         let target = input.number_below(entries.len());
         entries.swap(place, target);
@@ -249,8 +249,8 @@ fn arbitrary_append(input: &mut Input<'_>, near: &ReceiverState, term: u64) -> A
 }
 
 /// Generates the entry after `before`. Its checksum and its link to `before` are nearly always valid.
-fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
-    let odd = input.u8();
+fn arbitrary_entry(input: &mut FuzzInput<'_>, before: LogBase, term: u64) -> Entry {
+    let odd = input.read_u8();
     let id = EntryId {
         term: Term(match odd & 7 {
             0..=3 => before.id.term.0.max(term),
@@ -273,45 +273,45 @@ fn arbitrary_entry(input: &mut Input<'_>, before: LogBase, term: u64) -> Entry {
         ),
     };
     let previous = if odd == 0xfe {
-        Checksum(input.u32())
+        Checksum(input.read_u32())
     } else {
         before.checksum
     };
     let mut entry = Entry::with_checksum(id, kind, payload, previous);
     if odd == 0xfd {
-        entry.checksum = Checksum(input.u32());
+        entry.checksum = Checksum(input.read_u32());
     }
     entry
 }
 
 /// Generates a valid membership: one to four members, some of them voters, sometimes a joint configuration.
-pub fn arbitrary_membership(input: &mut Input<'_>) -> Configuration {
-    let bits = input.u16();
+pub fn arbitrary_membership(input: &mut FuzzInput<'_>) -> Configuration {
+    let bits = input.read_u16();
     let chosen = |shift: u16| (1..=4u64).filter(move |id| bits >> (shift + *id as u16 - 1) & 1 == 1);
-    let mut configuration = membership(chosen(0));
+    let mut configuration = membership_with_voters(chosen(0));
     if configuration.voters.is_empty() {
-        configuration = membership([1]);
+        configuration = membership_with_voters([1]);
     }
     for learner in chosen(4) {
         configuration
             .members
             .entry(NodeId(learner))
-            .or_insert_with(|| member(learner));
+            .or_insert_with(|| build_member(learner));
     }
     if bits & 0xf000 == 0xf000 {
         for id in chosen(8) {
             configuration
                 .members
                 .entry(NodeId(id))
-                .or_insert_with(|| member(id));
+                .or_insert_with(|| build_member(id));
             configuration.outgoing.insert(NodeId(id));
         }
     }
     configuration
 }
 
-fn append_reply(input: &mut Input<'_>, near: &ReceiverState) -> AppendReply {
-    match input.u8() % 4 {
+fn arbitrary_append_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> AppendReply {
+    match input.read_u8() % 4 {
         0 | 1 => AppendReply::Accepted {
             matched: Index(arbitrary_index(input, near)),
         },
@@ -323,47 +323,47 @@ fn append_reply(input: &mut Input<'_>, near: &ReceiverState) -> AppendReply {
     }
 }
 
-fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> SnapshotChunk {
+fn arbitrary_snapshot_chunk(input: &mut FuzzInput<'_>, near: &ReceiverState) -> SnapshotChunk {
     let last = arbitrary_entry_id(input, near);
     let checksum = near
         .log_position_at(last.index.0)
         .map_or(Checksum(7), |point| point.checksum);
     let mut configuration = arbitrary_membership(input);
-    match input.u8() {
+    match input.read_u8() {
         0xff => configuration
             .members
-            .extend((10..80).map(|id| (NodeId(id), member(id)))),
+            .extend((10..80).map(|id| (NodeId(id), build_member(id)))),
         0xfe => configuration.voters.extend([NodeId(90)]),
         0xfd => {
             let long = Member {
                 address: "a".repeat(600),
-                ..member(4)
+                ..build_member(4)
             };
             configuration.members.insert(NodeId(4), long);
         }
         _ => {}
     }
     // The snapshot content depends only on the size, so that chunks from several messages fit together.
-    let size = u64::from(input.u8() % 4) * 4;
+    let size = u64::from(input.read_u8() % 4) * 4;
     let offset = if size == 0 {
         0
     } else {
-        u64::from(input.u8()) % size
+        u64::from(input.read_u8()) % size
     };
-    let length = usize::from(input.u8() % 8);
+    let length = usize::from(input.read_u8() % 8);
     let data: Vec<u8> = (offset..size).take(length).map(|byte| byte as u8).collect();
     let meta = SnapshotMeta {
         last,
         checksum,
         configuration,
-        size_bytes: if input.one_in(32) { input.number() } else { size },
+        size_bytes: if input.chance_one_in(32) { input.read_number() } else { size },
         file_checksum: 1,
     };
     SnapshotChunk {
         meta,
-        offset: if input.one_in(32) { input.number() } else { offset },
-        checksum: if input.one_in(32) {
-            input.u32()
+        offset: if input.chance_one_in(32) { input.read_number() } else { offset },
+        checksum: if input.chance_one_in(32) {
+            input.read_u32()
         } else {
             crc32fast::hash(&data)
         },
@@ -371,17 +371,17 @@ fn arbitrary_snapshot_chunk(input: &mut Input<'_>, near: &ReceiverState) -> Snap
     }
 }
 
-fn arbitrary_proposal(input: &mut Input<'_>) -> Proposal {
+fn arbitrary_proposal(input: &mut FuzzInput<'_>) -> Proposal {
     Proposal {
-        id: ProposalId(input.number()),
+        id: ProposalId(input.read_number()),
         payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
-        essential: input.one_in(4),
+        essential: input.chance_one_in(4),
     }
 }
 
-fn arbitrary_proposal_outcome(input: &mut Input<'_>, near: &ReceiverState) -> ProposalOutcome {
+fn arbitrary_proposal_outcome(input: &mut FuzzInput<'_>, near: &ReceiverState) -> ProposalOutcome {
     ProposalOutcome {
-        id: ProposalId(input.number()),
+        id: ProposalId(input.read_number()),
         result: if input.read_bool() {
             Ok(arbitrary_entry_id(input, near))
         } else {
@@ -390,9 +390,9 @@ fn arbitrary_proposal_outcome(input: &mut Input<'_>, near: &ReceiverState) -> Pr
     }
 }
 
-fn arbitrary_rejection(input: &mut Input<'_>) -> Refusal {
-    let node = NodeId(u64::from(input.u8()));
-    match input.u8() % 13 {
+fn arbitrary_rejection(input: &mut FuzzInput<'_>) -> Refusal {
+    let node = NodeId(u64::from(input.read_u8()));
+    match input.read_u8() % 13 {
         0 => Refusal::NoLeader,
         1 => Refusal::NotLeader(node),
         2 => Refusal::Overloaded,
@@ -409,9 +409,9 @@ fn arbitrary_rejection(input: &mut Input<'_>) -> Refusal {
     }
 }
 
-fn arbitrary_read_index_body(input: &mut Input<'_>, near: &ReceiverState) -> Body {
+fn arbitrary_read_index_body(input: &mut FuzzInput<'_>, near: &ReceiverState) -> Body {
     let ids: Vec<ReadId> = (0..input.number_below(4))
-        .map(|_| ReadId(input.number()))
+        .map(|_| ReadId(input.read_number()))
         .collect();
     if input.read_bool() {
         return Body::ReadIndex(ids);
@@ -423,6 +423,6 @@ fn arbitrary_read_index_body(input: &mut Input<'_>, near: &ReceiverState) -> Bod
         } else {
             Err(arbitrary_rejection(input))
         },
-        requester_boot: Boot(near.boot.saturating_sub(u64::from(input.one_in(4)))),
+        requester_boot: Boot(near.boot.saturating_sub(u64::from(input.chance_one_in(4)))),
     })
 }

@@ -29,7 +29,7 @@ impl SplitMix64 {
     }
 
     /// Returns random bytes of the given length.
-    pub fn bytes(&mut self, length: usize) -> Vec<u8> {
+    pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         (0..length).map(|_| self.next_u64() as u8).collect()
     }
 }
@@ -66,7 +66,7 @@ fn apply_random_mutation(rng: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]
         }
         3 => {
             let length = 1 + rng.next_below(8);
-            let piece = rng.bytes(length);
+            let piece = rng.random_bytes(length);
             bytes.splice(place..place, piece);
         }
         4 => {
@@ -87,7 +87,7 @@ fn apply_random_mutation(rng: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]
         }
         6 | 7 => {
             let length = 1 + rng.next_below(32);
-            let piece = rng.bytes(length);
+            let piece = rng.random_bytes(length);
             bytes.truncate(place);
             bytes.extend(piece);
         }

@@ -46,8 +46,8 @@ pub fn run(target: &Target) {
     for (name, data) in &inputs {
         check_and_report_panic(target, &format!("corpus/{}/{name}", target.name), data);
     }
-    let seed = env_number("FUZZ_SEED").unwrap_or(1);
-    let rounds = env_number("FUZZ_ROUNDS").unwrap_or(target.rounds);
+    let seed = number_from_env("FUZZ_SEED").unwrap_or(1);
+    let rounds = number_from_env("FUZZ_ROUNDS").unwrap_or(target.rounds);
     for round in 0..rounds {
         let mut rng = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
         let (_, first) = &inputs[rng.next_below(inputs.len())];
@@ -112,6 +112,6 @@ fn install_panic_hook() {
     });
 }
 
-fn env_number(name: &str) -> Option<u64> {
+fn number_from_env(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }

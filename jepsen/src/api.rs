@@ -37,7 +37,7 @@ pub enum Outcome<T> {
 impl<T> Outcome<T> {
     /// Returns true if the request was executed.
     #[must_use]
-    pub fn is_done(&self) -> bool {
+    pub fn is_success(&self) -> bool {
         matches!(self, Self::Done(_))
     }
 
@@ -157,7 +157,7 @@ impl Client {
     }
 
     /// Number of writes to a config, according to its history.
-    pub async fn write_count(&mut self, key: &str) -> Outcome<u64> {
+    pub async fn history_count(&mut self, key: &str) -> Outcome<u64> {
         let pairs = [
             ("search", "accurate"),
             ("dataId", key),
@@ -228,7 +228,7 @@ impl Client {
     }
 
     /// Value of a metric without labels; `None` if the node does not report it.
-    pub async fn metric(&mut self, name: &str) -> Option<f64> {
+    pub async fn fetch_metric(&mut self, name: &str) -> Option<f64> {
         let Outcome::Done(Reply { status: 200, body }) = self.call("GET", "/metrics").await else {
             return None;
         };
@@ -354,7 +354,7 @@ pub fn md5_hex(content: &str) -> String {
 mod tests {
     use super::*;
 
-    fn reply(status: u16, body: &str) -> Outcome<Reply> {
+    fn http_reply(status: u16, body: &str) -> Outcome<Reply> {
         Outcome::Done(Reply {
             status,
             body: body.to_owned(),
@@ -363,25 +363,25 @@ mod tests {
 
     #[test]
     fn write_responses_are_classified_as_success_failure_or_unknown() {
-        assert_eq!(classify_write_response(reply(200, "true")), Outcome::Done(()));
+        assert_eq!(classify_write_response(http_reply(200, "true")), Outcome::Done(()));
         assert!(matches!(
-            classify_write_response(reply(200, "<html>")),
+            classify_write_response(http_reply(200, "<html>")),
             Outcome::Unknown(_)
         ));
         assert!(matches!(
-            classify_write_response(reply(400, "content is blank")),
+            classify_write_response(http_reply(400, "content is blank")),
             Outcome::Refused(_)
         ));
         assert!(matches!(
-            classify_write_response(reply(503, "no leader")),
+            classify_write_response(http_reply(503, "no leader")),
             Outcome::Refused(_)
         ));
         assert!(matches!(
-            classify_write_response(reply(500, "false")),
+            classify_write_response(http_reply(500, "false")),
             Outcome::Unknown(_)
         ));
         assert!(matches!(
-            classify_write_response(reply(504, "it may have happened")),
+            classify_write_response(http_reply(504, "it may have happened")),
             Outcome::Unknown(_)
         ));
     }

@@ -54,7 +54,7 @@ pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
 
 /// Parameters of a chaos run.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct ChaosPlan {
     /// Seed of all random choices: faults, times, registers and operations.
     pub seed: u64,
     /// Duration of the fault phase. It is extended if the machine is too slow for the required number of operations.
@@ -120,7 +120,7 @@ impl ChaosTimeouts {
 }
 
 /// Performs a run, checks it, and writes `history.json`, `timeline.html` and `report.json` to `output`.
-pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("chaos");
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
@@ -175,7 +175,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
             listeners
                 .wait_for_convergence(&last, plan.limits.listeners, &mut report)
                 .await;
-            ledger.check(&addresses, &mut report).await;
+            ledger.verify_on_nodes(&addresses, &mut report).await;
             state_consistency::check_consistency(&addresses, plan.limits.heal, &mut report).await;
         }
         Err(error) => report.add_violation(format!("after healing: {error:#}")),
@@ -184,7 +184,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     report.add_measurement("new Raft terms", leader_changes);
     drop(cluster);
     evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
-    evaluation::check_history(&history, &mut report);
+    evaluation::check_linearizability(&history, &mut report);
     counts.check_activity(plan.duration, &mut report);
     write_artifacts(output, plan, &history, &report)?;
     Ok(report)
@@ -194,12 +194,12 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
 async fn set_up(
     server: &Path,
     directory: &Path,
-    plan: &Plan,
+    plan: &ChaosPlan,
     report: &mut Report,
 ) -> anyhow::Result<(Disks, Vec<FaultGroup>, Network, Cluster)> {
     // The path must be absolute, since each server has its own working directory.
     let server: PathBuf = std::path::absolute(server)?;
-    let mut specs = Cluster::specs(&server, plan.nodes, directory)?;
+    let mut specs = Cluster::node_specs(&server, plan.nodes, directory)?;
     let drawn = (plan.seed % 2 == 1).then_some(LONG_WRITE_TIMEOUT);
     for spec in &mut specs {
         if let Some(timeout) = plan.write_timeout.or(drawn) {
@@ -210,7 +210,7 @@ async fn set_up(
     }
     let (disks, faults) = create_disks(plan, &mut specs, directory, report);
     let network = Network::create(plan.network, &mut specs, directory).await?;
-    report.add_measurement("partition method", network.kind());
+    report.add_measurement("partition method", network.method_name());
     let cluster = form_cluster(specs, &network, plan.limits).await?;
     Ok((disks, faults, network, cluster))
 }
@@ -218,7 +218,7 @@ async fn set_up(
 /// Creates disks whose power can be cut, if the faults need them and the machine allows it. Also returns the faults
 /// that are possible.
 fn create_disks(
-    plan: &Plan,
+    plan: &ChaosPlan,
     specs: &mut [NodeSpec],
     directory: &Path,
     report: &mut Report,
@@ -270,7 +270,7 @@ pub(crate) async fn form_cluster(
 
 async fn current_term(cluster: &mut Cluster) -> u64 {
     cluster
-        .statuses()
+        .raft_statuses()
         .await
         .into_iter()
         .flatten()
@@ -280,13 +280,13 @@ async fn current_term(cluster: &mut Cluster) -> u64 {
 }
 
 async fn heal_cluster(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
-    cluster.repair(limits.start).await?;
+    cluster.restart_and_resume_all(limits.start).await?;
     cluster.wait_for_leader(limits.heal).await?;
     cluster.wait_until_converged(limits.heal).await
 }
 
 /// Returns the value written to a register at the end of the test. It is unique, and far above all earlier values.
-fn last_value(key: u32) -> u32 {
+fn final_register_value(key: u32) -> u32 {
     u32::MAX - 1 - key
 }
 
@@ -306,7 +306,7 @@ async fn write_final_values(
     for key in 0..registers.used_count() {
         let node = key as usize % count;
         let deadline = Instant::now() + limits.heal;
-        for action in [Action::Read, Action::Write(last_value(key))] {
+        for action in [Action::Read, Action::Write(final_register_value(key))] {
             if let Err(reason) =
                 retry_until_success(&mut of_node[node], node, key, action, history, deadline).await
             {
@@ -316,12 +316,12 @@ async fn write_final_values(
                 ));
             }
         }
-        last.insert(key, last_value(key));
+        last.insert(key, final_register_value(key));
     }
     for (place, client) in of_node.iter_mut().enumerate() {
         let deadline = Instant::now() + limits.heal;
         for key in 0..registers.used_count() {
-            let expected = Outcome::Done(Some(encode_value(last_value(key))));
+            let expected = Outcome::Done(Some(encode_value(final_register_value(key))));
             let mut found = client.get(&data_id(key), false).await;
             while found != expected && Instant::now() < deadline {
                 sleep(POLL_INTERVAL).await;
@@ -348,7 +348,7 @@ async fn retry_until_success(
     deadline: Instant,
 ) -> Result<(), String> {
     loop {
-        let invoked = history.now();
+        let invoked = history.next_timestamp();
         let (answer, reason) = match action {
             Action::Read => match client.get(&data_id(key), true).await {
                 Outcome::Done(found) => {
@@ -360,7 +360,7 @@ async fn retry_until_success(
                 Outcome::Refused(reason) | Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
             _ => match client
-                .publish(&data_id(key), &encode_value(last_value(key)))
+                .publish(&data_id(key), &encode_value(final_register_value(key)))
                 .await
             {
                 Outcome::Done(()) => (OperationResult::Applied, String::new()),
@@ -374,7 +374,7 @@ async fn retry_until_success(
             key,
             action,
             invoked,
-            returned: history.now(),
+            returned: history.next_timestamp(),
             answer,
         });
         if matches!(answer, OperationResult::Value(_) | OperationResult::Applied) {
@@ -387,7 +387,7 @@ async fn retry_until_success(
     }
 }
 
-fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyhow::Result<()> {
+fn write_artifacts(output: &Path, plan: &ChaosPlan, history: &History, report: &Report) -> anyhow::Result<()> {
     let (operations, faults) = (history.operations(), history.faults());
     let create = |name: &str| {
         File::create(output.join(name))
@@ -412,7 +412,7 @@ fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Repor
 
 /// Creates a new seed from the clock.
 #[must_use]
-pub fn fresh_seed() -> u64 {
+pub fn seed_from_clock() -> u64 {
     let now = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap_or_default();

@@ -26,7 +26,7 @@ pub struct Cluster {
 impl Cluster {
     /// Creates specs for `count` nodes on loopback, as in r-nacos' three-node example: node 1 bootstraps the
     /// cluster, and the others join it.
-    pub fn specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<NodeSpec>> {
+    pub fn node_specs(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Vec<NodeSpec>> {
         let mut specs: Vec<NodeSpec> = Vec::new();
         for (place, port) in ports::free_port_pairs(count)?.into_iter().enumerate() {
             let id = place as u64 + 1;
@@ -57,7 +57,7 @@ impl Cluster {
 
     /// Starts a cluster of `count` nodes on loopback, with data directories under `directory`.
     pub async fn start_on_loopback(server: &Path, count: usize, directory: &Path) -> anyhow::Result<Self> {
-        Self::bootstrap(Self::specs(server, count, directory)?).await
+        Self::bootstrap(Self::node_specs(server, count, directory)?).await
     }
 
     /// Returns the HTTP addresses of all nodes.
@@ -67,7 +67,7 @@ impl Cluster {
     }
 
     /// Returns the Raft status of every node; `None` for nodes that do not respond.
-    pub async fn statuses(&mut self) -> Vec<Option<RaftStatus>> {
+    pub async fn raft_statuses(&mut self) -> Vec<Option<RaftStatus>> {
         let mut statuses = Vec::new();
         for node in &mut self.nodes {
             statuses.push(if node.is_serving() {
@@ -81,7 +81,7 @@ impl Cluster {
 
     /// Returns the index of the node that claims leadership in the highest term, or `None` if there is none.
     pub async fn leader(&mut self) -> Option<usize> {
-        let statuses = self.statuses().await;
+        let statuses = self.raft_statuses().await;
         let leads = statuses
             .iter()
             .enumerate()
@@ -103,7 +103,7 @@ impl Cluster {
                 Instant::now() < deadline,
                 "no leader within {} s: {:?}",
                 timeout.as_secs(),
-                self.statuses().await
+                self.raft_statuses().await
             );
             sleep(POLL_INTERVAL).await;
         }
@@ -115,7 +115,7 @@ impl Cluster {
     pub async fn wait_until_converged(&mut self, timeout: Duration) -> anyhow::Result<()> {
         let deadline = Instant::now() + timeout;
         loop {
-            let statuses = self.statuses().await;
+            let statuses = self.raft_statuses().await;
             if is_converged(&statuses) {
                 return Ok(());
             }
@@ -132,12 +132,12 @@ impl Cluster {
     pub fn kill(&mut self, places: &[usize]) -> anyhow::Result<()> {
         places
             .iter()
-            .try_for_each(|place| self.nodes[*place].kill_now())?;
+            .try_for_each(|place| self.nodes[*place].send_sigkill())?;
         places.iter().try_for_each(|place| self.nodes[*place].kill())
     }
 
     /// Starts stopped nodes, resumes paused ones, and waits up to `timeout` per node until it accepts writes.
-    pub async fn repair(&mut self, timeout: Duration) -> anyhow::Result<()> {
+    pub async fn restart_and_resume_all(&mut self, timeout: Duration) -> anyhow::Result<()> {
         for node in &mut self.nodes {
             node.resume()?;
             if !node.is_running() {
@@ -175,7 +175,7 @@ fn is_converged(statuses: &[Option<RaftStatus>]) -> bool {
 mod tests {
     use super::*;
 
-    fn status(leader: Option<u64>, last_log_index: u64, last_applied: u64) -> Option<RaftStatus> {
+    fn raft_status(leader: Option<u64>, last_log_index: u64, last_applied: u64) -> Option<RaftStatus> {
         Some(RaftStatus {
             is_leader: false,
             term: 1,
@@ -187,11 +187,11 @@ mod tests {
 
     #[test]
     fn convergence_requires_same_leader_and_fully_applied_log() {
-        assert!(is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 5)]));
-        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(2), 5, 5)]));
-        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 4, 4)]));
-        assert!(!is_converged(&[status(Some(1), 5, 5), status(Some(1), 5, 4)]));
-        assert!(!is_converged(&[status(None, 5, 5), status(None, 5, 5)]));
-        assert!(!is_converged(&[status(Some(1), 5, 5), None]));
+        assert!(is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 5, 5)]));
+        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(2), 5, 5)]));
+        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 4, 4)]));
+        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 5, 4)]));
+        assert!(!is_converged(&[raft_status(None, 5, 5), raft_status(None, 5, 5)]));
+        assert!(!is_converged(&[raft_status(Some(1), 5, 5), None]));
     }
 }

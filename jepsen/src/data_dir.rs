@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
-use case::{Case, Fault};
+use case::{FaultCase, Fault};
 use runner::CaseRunner;
 use sample::{SampleDataDirs, SampleKind};
 
@@ -32,7 +32,7 @@ const KEPT_FAILURES_MAX: usize = 10;
 
 /// Parameters of the data directory fault scenario.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct DataDirTestPlan {
     /// Seed for the order of the cases, and for the offsets at which files are truncated and bits are flipped.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
@@ -62,10 +62,10 @@ pub struct Plan {
 }
 
 /// Creates the sample data directories, and runs the selected fault cases on them.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("folder");
     report.add_measurement("seed", plan.seed);
-    let mut benches = write_samples(server, scratch, plan, &mut report).await?;
+    let mut benches = create_sample_dirs(server, scratch, plan, &mut report).await?;
     let mut cases = select_cases(&mut benches, plan, &mut report).await?;
     let known = cases.len();
     cases.truncate(plan.cases.unwrap_or(known));
@@ -122,24 +122,24 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     for (outcome, count) in outcomes {
         report.add_measurement(&outcome, count);
     }
-    report.require(happened > 0 && happened * 2 >= tried, || {
+    report.mark_inconclusive_unless(happened > 0 && happened * 2 >= tried, || {
         format!("the fault was triggered in only {happened} of {tried} cases")
     });
     Ok(report)
 }
 
 /// Creates the sample data directories concurrently, because each waits for its Raft log to go idle.
-async fn write_samples(
+async fn create_sample_dirs(
     server: &Path,
     scratch: &ScratchDir,
-    plan: &Plan,
+    plan: &DataDirTestPlan,
     report: &mut Report,
 ) -> anyhow::Result<BTreeMap<SampleKind, CaseRunner>> {
     let timeout = NODE_TIMEOUT * plan.patience;
     let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
-        let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
+        let specs = Cluster::node_specs(server, nodes, &scratch.path().join(shape.to_string()))?;
         // Reserve these ports, so that the nodes of the next sample directory get different ones.
         for spec in &specs {
             taken.push(TcpListener::bind(spec.address())?);
@@ -157,7 +157,7 @@ async fn write_samples(
         let bench = task
             .await?
             .with_context(|| format!("failed to create the sample data directory {shape}"))?;
-        report.add_measurement(&format!("data directory {shape}"), bench.sample());
+        report.add_measurement(&format!("data directory {shape}"), bench.sample_dirs());
         benches.insert(shape, bench);
     }
     Ok(benches)
@@ -166,9 +166,9 @@ async fn write_samples(
 /// Returns the cases that the plan requests and this machine supports, in seeded order.
 async fn select_cases(
     benches: &mut BTreeMap<SampleKind, CaseRunner>,
-    plan: &Plan,
+    plan: &DataDirTestPlan,
     report: &mut Report,
-) -> anyhow::Result<Vec<Case>> {
+) -> anyhow::Result<Vec<FaultCase>> {
     let can_trace = strace::is_available();
     if !can_trace {
         report.add_measurement(
@@ -185,12 +185,12 @@ async fn select_cases(
     }
     let mut cases = Vec::new();
     for (shape, bench) in benches {
-        let mut faults = case::file_faults(bench.sample().image());
+        let mut faults = case::file_faults(bench.sample_dirs().image());
         faults.retain(|fault| can_forbid || !matches!(fault, Fault::Unreadable(_)));
         if can_trace {
             faults.extend(bench.startup_syscall_faults().await?);
         }
-        cases.extend(faults.into_iter().map(|fault| Case {
+        cases.extend(faults.into_iter().map(|fault| FaultCase {
             sample_kind: *shape,
             fault,
         }));
@@ -202,5 +202,5 @@ async fn select_cases(
                 .any(|pattern| case::matches_glob(pattern, &case.to_string()))
         });
     }
-    Ok(case::interleave(cases, plan.seed))
+    Ok(case::shuffle_and_interleave(cases, plan.seed))
 }

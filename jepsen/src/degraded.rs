@@ -1,4 +1,4 @@
-//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`Condition`].
+//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`DegradedCondition`].
 //!
 //! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
 //! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
@@ -26,22 +26,22 @@ use loadtest::content::SeededRng;
 use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
-pub use self::condition::Condition;
-use self::testbed::Template;
-use crate::chaos::fresh_seed;
+pub use self::condition::DegradedCondition;
+use self::testbed::InitialData;
+use crate::chaos::seed_from_clock;
 use crate::chaos::network::PartitionMethod;
 use crate::sdk::SDKS;
 use crate::verdict::{Report, log_progress};
 
 /// Parameters of the degraded cluster scenario.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct DegradedPlan {
     /// Seed for the node roles, the revocation type and the order of the conditions [default: random].
     #[arg(long)]
     pub seed: Option<u64>,
     /// Test only these degraded conditions.
     #[arg(long, value_enum, value_delimiter = ',')]
-    pub only: Vec<Condition>,
+    pub only: Vec<DegradedCondition>,
     /// Run only this many conditions, chosen by the seed.
     #[arg(long)]
     pub count: Option<usize>,
@@ -63,9 +63,9 @@ pub struct Plan {
 }
 
 /// Tests each degraded condition on a new cluster.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("degraded");
-    let seed = plan.seed.unwrap_or_else(fresh_seed);
+    let seed = plan.seed.unwrap_or_else(seed_from_clock);
     report.add_measurement("seed", seed);
     if plan.network != PartitionMethod::Namespaces
         || !rustix::process::geteuid().is_root()
@@ -76,7 +76,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         );
         return Ok(report);
     }
-    let template = Template::create(server, &scratch.path().join("template")).await?;
+    let template = InitialData::create(server, &scratch.path().join("template")).await?;
     for condition in select_conditions(plan, seed) {
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
         let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
@@ -100,9 +100,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     Ok(report)
 }
 
-fn select_conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
+fn select_conditions(plan: &DegradedPlan, seed: u64) -> Vec<DegradedCondition> {
     let mut conditions = match plan.only.is_empty() {
-        true => Condition::value_variants().to_vec(),
+        true => DegradedCondition::value_variants().to_vec(),
         false => plan.only.clone(),
     };
     let mut rng = SeededRng::new(seed);

@@ -70,7 +70,7 @@ impl Disk {
     /// real power failure.
     pub fn cut_power(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
-        shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
+        shut_down_file_system(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
 
     /// Unmounts the disk and mounts it again, with the data that survived the cut. No process may use it.
@@ -91,7 +91,7 @@ impl Disk {
     }
 
     /// Deletes the filler file. Succeeds if the disk was not filled.
-    pub fn free_space(&self) -> io::Result<()> {
+    pub fn remove_filler(&self) -> io::Result<()> {
         match std::fs::remove_file(self.mount_point.join(FILLER_FILE)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
@@ -191,7 +191,7 @@ pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
 }
 
 /// `FS_IOC_SHUTDOWN`: number 125 of group `X`. The flags are passed by reference.
-fn shutdown(root: &File) -> io::Result<()> {
+fn shut_down_file_system(root: &File) -> io::Result<()> {
     const SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
     #[expect(
         unsafe_code,
@@ -222,10 +222,10 @@ mod tests {
             (stat.f_bavail * stat.f_frsize) >> 20
         };
         let before = free_mib();
-        disk.free_space().expect("nothing to remove");
+        disk.remove_filler().expect("nothing to remove");
         disk.fill(20 << 20).expect("fill");
         assert!(free_mib() <= 20, "{} MiB are free", free_mib());
-        disk.free_space().expect("remove");
+        disk.remove_filler().expect("remove");
         assert!(free_mib() + 1 >= before);
     }
 

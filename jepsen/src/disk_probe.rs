@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::verdict::Durations;
+use crate::verdict::DurationSamples;
 
 /// The block that is written before each fsync.
 const BLOCK: [u8; 4096] = [7; 4096];
@@ -29,18 +29,18 @@ pub struct DiskProbe {
 #[derive(Debug, Default)]
 struct ProbeState {
     stop: AtomicBool,
-    samples: Mutex<Samples>,
+    samples: Mutex<FsyncSamples>,
 }
 
 #[derive(Debug, Default)]
-struct Samples {
+struct FsyncSamples {
     finished: Vec<(Instant, Duration)>,
     /// When the fsync in progress began.
     in_flight_since: Option<Instant>,
 }
 
 impl ProbeState {
-    fn samples(&self) -> std::sync::MutexGuard<'_, Samples> {
+    fn samples(&self) -> std::sync::MutexGuard<'_, FsyncSamples> {
         self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -53,7 +53,7 @@ impl DiskProbe {
         file.sync_all()?;
         let shared = Arc::new(ProbeState::default());
         let of_thread = Arc::clone(&shared);
-        let thread = std::thread::spawn(move || probe(&file, &of_thread));
+        let thread = std::thread::spawn(move || run_fsync_loop(&file, &of_thread));
         Ok(Self {
             shared,
             thread: Some(thread),
@@ -78,8 +78,8 @@ impl DiskProbe {
 
     /// Returns the durations of all completed fsyncs.
     #[must_use]
-    pub fn durations(&self) -> Durations {
-        let mut durations = Durations::default();
+    pub fn fsync_durations(&self) -> DurationSamples {
+        let mut durations = DurationSamples::default();
         self.shared
             .samples()
             .finished
@@ -89,7 +89,7 @@ impl DiskProbe {
     }
 }
 
-fn probe(file: &File, shared: &ProbeState) {
+fn run_fsync_loop(file: &File, shared: &ProbeState) {
     while !shared.stop.load(Ordering::Relaxed) {
         let started = Instant::now();
         shared.samples().in_flight_since = Some(started);
@@ -126,10 +126,10 @@ mod tests {
         let scratch = ScratchDir::new(None, "jepsen-probe").expect("scratch");
         let from = Instant::now();
         let probe = DiskProbe::start(scratch.path()).expect("starts");
-        while probe.durations().count() < 3 {
+        while probe.fsync_durations().count() < 3 {
             std::thread::yield_now();
         }
-        let all = probe.durations().max();
+        let all = probe.fsync_durations().max();
         assert!(probe.slowest_sync(from, Instant::now()) >= all);
         assert!(all > Duration::ZERO);
     }

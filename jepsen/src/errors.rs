@@ -48,7 +48,7 @@ struct CaseEnvironment<'a> {
 
 impl CaseEnvironment<'_> {
     /// Creates a standalone node called `name` on two free ports.
-    fn node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
+    fn create_node(&self, name: &str, id: u64) -> anyhow::Result<Node> {
         let spec = NodeSpec::standalone(
             self.server.into(),
             id,
@@ -92,16 +92,16 @@ enum CaseOutcome {
 
 async fn run_case(case: &str, ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
     match case {
-        "http-port-taken" => port_in_use(ground, 0, "RNACOS_HTTP_PORT").await,
-        "grpc-port-taken" => port_in_use(ground, ports::GRPC_OFFSET, "RNACOS_GRPC_PORT").await,
-        "folder-locked" => data_dir_locked(ground).await,
-        "folder-of-another-node" => data_dir_of_other_node(ground).await,
-        "folder-of-r-nacos" => r_nacos_data_dir(ground).await,
+        "http-port-taken" => check_port_in_use(ground, 0, "RNACOS_HTTP_PORT").await,
+        "grpc-port-taken" => check_port_in_use(ground, ports::GRPC_OFFSET, "RNACOS_GRPC_PORT").await,
+        "folder-locked" => check_data_dir_locked(ground).await,
+        "folder-of-another-node" => check_data_dir_of_other_node(ground).await,
+        "folder-of-r-nacos" => check_r_nacos_data_dir(ground).await,
         "damaged-log" => corruption::corrupt_log(ground).await,
-        "wrong-token" => cluster_token_mismatch(ground, Some("another-secret-of-the-same-length")).await,
-        "missing-token" => cluster_token_mismatch(ground, None).await,
-        "join-address-unreachable" => join_address_unreachable(ground).await,
-        "contradicting-settings" => conflicting_settings(ground).await,
+        "wrong-token" => check_cluster_token_mismatch(ground, Some("another-secret-of-the-same-length")).await,
+        "missing-token" => check_cluster_token_mismatch(ground, None).await,
+        "join-address-unreachable" => check_join_address_unreachable(ground).await,
+        "contradicting-settings" => check_conflicting_settings(ground).await,
         "disk-nearly-full" => disk_full::run(ground).await,
         other => anyhow::bail!("unknown case {other}; available cases: {}", CASES.join(", ")),
     }
@@ -155,7 +155,7 @@ async fn expect_unavailable(node: &mut Node, words: &[&str]) -> anyhow::Result<C
             .publish("errors", "this write must be rejected")
             .await;
         anyhow::ensure!(
-            !written.is_done(),
+            !written.is_success(),
             "the node accepted a write that it should reject"
         );
         if ended.is_some() || missing_keywords(&node.output(), words).is_empty() || Instant::now() > deadline
@@ -173,10 +173,10 @@ fn expect_output(node: &Node, words: &[&str]) -> anyhow::Result<CaseOutcome> {
     anyhow::ensure!(
         missing.is_empty(),
         "the error message does not mention {missing:?}:\n{}",
-        crate::node::tail(&output)
+        crate::node::last_log_lines(&output)
     );
     anyhow::ensure!(!output.contains("panicked"), "the node panicked:\n{output}");
-    Ok(CaseOutcome::Output(relevant_lines(&output)))
+    Ok(CaseOutcome::Output(warning_and_error_lines(&output)))
 }
 
 fn missing_keywords<'w>(output: &str, words: &[&'w str]) -> Vec<&'w str> {
@@ -189,34 +189,34 @@ fn missing_keywords<'w>(output: &str, words: &[&'w str]) -> Vec<&'w str> {
 }
 
 /// Returns the warning and error lines, or the entire output if there are none.
-fn relevant_lines(output: &str) -> String {
+fn warning_and_error_lines(output: &str) -> String {
     let lines: Vec<&str> = output
         .lines()
         .filter(|line| !line.contains(" INFO ") && !line.trim().is_empty())
         .collect();
-    crate::node::tail(&if lines.is_empty() {
+    crate::node::last_log_lines(&if lines.is_empty() {
         output.to_owned()
     } else {
         lines.join("\n")
     })
 }
 
-async fn port_in_use(
+async fn check_port_in_use(
     ground: &CaseEnvironment<'_>,
     offset: u16,
     setting: &str,
 ) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 1)?;
+    let mut node = ground.create_node("node", 1)?;
     let port = node.spec.http + offset;
     let _taken = TcpListener::bind(("127.0.0.1", port))?;
     expect_startup_error(&mut node, &[&port.to_string(), setting]).await
 }
 
-async fn data_dir_locked(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut first = ground.node("first", 1)?;
+async fn check_data_dir_locked(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+    let mut first = ground.create_node("first", 1)?;
     first.start()?;
     first.wait_until_writable(START_TIMEOUT).await?;
-    let mut second = ground.node("second", 1)?;
+    let mut second = ground.create_node("second", 1)?;
     second.spec.data = first.spec.data.clone();
     let shown = expect_startup_error(
         &mut second,
@@ -231,18 +231,18 @@ async fn data_dir_locked(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOut
         .publish("errors", "first server is up")
         .await;
     anyhow::ensure!(
-        still.is_done(),
+        still.is_success(),
         "the first server stopped accepting writes: {still:?}"
     );
     Ok(shown)
 }
 
-async fn data_dir_of_other_node(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut first = ground.node("first", 1)?;
+async fn check_data_dir_of_other_node(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+    let mut first = ground.create_node("first", 1)?;
     first.start()?;
     first.wait_until_writable(START_TIMEOUT).await?;
     first.terminate(Duration::from_secs(20)).await?;
-    let mut second = ground.node("second", 2)?;
+    let mut second = ground.create_node("second", 2)?;
     second.spec.data = first.spec.data.clone();
     let shown = expect_startup_error(
         &mut second,
@@ -257,8 +257,8 @@ async fn data_dir_of_other_node(ground: &CaseEnvironment<'_>) -> anyhow::Result<
     Ok(shown)
 }
 
-async fn r_nacos_data_dir(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 1)?;
+async fn check_r_nacos_data_dir(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+    let mut node = ground.create_node("node", 1)?;
     fs::create_dir_all(&node.spec.data)?;
     for name in ["index", "log_1", "snapshot_1"] {
         fs::write(node.spec.data.join(name), format!("{name} of r-nacos"))?;
@@ -279,16 +279,16 @@ async fn r_nacos_data_dir(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOu
     Ok(shown)
 }
 
-async fn cluster_token_mismatch(
+async fn check_cluster_token_mismatch(
     ground: &CaseEnvironment<'_>,
     of_joiner: Option<&str>,
 ) -> anyhow::Result<CaseOutcome> {
     const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "the-secret-that-the-founder-knows");
-    let mut founder = ground.node("founder", 1)?;
+    let mut founder = ground.create_node("founder", 1)?;
     founder.spec.extra.push((TOKEN.0.to_owned(), TOKEN.1.to_owned()));
     founder.start()?;
     founder.wait_until_writable(START_TIMEOUT).await?;
-    let mut joiner = ground.node("joiner", 2)?;
+    let mut joiner = ground.create_node("joiner", 2)?;
     joiner.spec.join = Some(founder.spec.advertised.clone());
     joiner
         .spec
@@ -313,15 +313,15 @@ async fn cluster_token_mismatch(
     Ok(shown)
 }
 
-async fn join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 2)?;
+async fn check_join_address_unreachable(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+    let mut node = ground.create_node("node", 2)?;
     let nobody = format!("127.0.0.1:{}", ports::free_port_pairs(2)?[1]);
     node.spec.join = Some(nobody.clone());
     expect_unavailable(&mut node, &["RNACOS_RAFT_JOIN_ADDR", &nobody]).await
 }
 
-async fn conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 2)?;
+async fn check_conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
+    let mut node = ground.create_node("node", 2)?;
     node.spec.join = Some("127.0.0.1:1".to_owned());
     node.spec
         .extra
@@ -342,7 +342,7 @@ async fn conflicting_settings(ground: &CaseEnvironment<'_>) -> anyhow::Result<Ca
 }
 
 /// Publishes a config, and returns the server's response.
-async fn publish_reply(node: &Node, key: &str, content: &str) -> Outcome<Reply> {
+async fn publish_and_get_response(node: &Node, key: &str, content: &str) -> Outcome<Reply> {
     let form = loadtest::http::encode_form(&[
         ("dataId", key),
         ("group", crate::api::GROUP),
@@ -367,7 +367,7 @@ mod tests {
     #[test]
     fn info_lines_are_omitted_from_output() {
         let output = "2026 INFO started\n2026 ERROR port taken\n";
-        assert_eq!(relevant_lines(output), "2026 ERROR port taken");
-        assert_eq!(relevant_lines("2026 INFO only\n"), "2026 INFO only");
+        assert_eq!(warning_and_error_lines(output), "2026 ERROR port taken");
+        assert_eq!(warning_and_error_lines("2026 INFO only\n"), "2026 INFO only");
     }
 }

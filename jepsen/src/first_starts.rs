@@ -15,7 +15,7 @@ use crate::api::{Client, Outcome};
 use crate::cluster::START_TIMEOUT;
 use crate::load::BackgroundLoad;
 use crate::node::{Node, NodeSpec};
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Number of configs published after each server start.
 const WRITES: usize = 20;
@@ -34,7 +34,7 @@ pub async fn run(
 ) -> anyhow::Result<Report> {
     let mut report = Report::new("first-starts");
     let _load = BackgroundLoad::start(load, scratch.path())?;
-    let (mut first_writes, mut ends) = (Durations::default(), Durations::default());
+    let (mut first_writes, mut ends) = (DurationSamples::default(), DurationSamples::default());
     let mut lowest_load = f64::INFINITY;
     let mut right = 0;
     for round in 1..=count {
@@ -72,7 +72,7 @@ pub async fn run(
     report.add_measurement("time from startup to the first acknowledged write", &first_writes);
     report.add_measurement("time from SIGTERM to exit", &ends);
     report.add_measurement("lowest load average at server startup", format!("{lowest_load:.1}"));
-    report.require(right > 0, || "no start succeeded".to_owned());
+    report.mark_inconclusive_unless(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }
 
@@ -82,8 +82,8 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
     let taken = node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(REQUEST_TIMEOUT);
     for number in 0..WRITES {
-        let published = client.publish(&format!("first.{number}"), &content(number)).await;
-        anyhow::ensure!(published.is_done(), "publish {number}: {published:?}");
+        let published = client.publish(&format!("first.{number}"), &config_content(number)).await;
+        anyhow::ensure!(published.is_success(), "publish {number}: {published:?}");
     }
     read_back(&mut client, "immediately after the write").await?;
     node.kill()?;
@@ -100,7 +100,7 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
     Ok((taken, end))
 }
 
-fn content(number: usize) -> String {
+fn config_content(number: usize) -> String {
     format!("test config content {number}")
 }
 
@@ -108,7 +108,7 @@ async fn read_back(client: &mut Client, when: &str) -> anyhow::Result<()> {
     for number in 0..WRITES {
         let found = client.get(&format!("first.{number}"), false).await;
         anyhow::ensure!(
-            found == Outcome::Done(Some(content(number))),
+            found == Outcome::Done(Some(config_content(number))),
             "read {number} {when}: {found:?}"
         );
     }

@@ -33,7 +33,7 @@ mod wire;
 
 /// Parameters and requirements of the scenario.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct HostilePlan {
     /// Seed of all random choices.
     pub seed: u64,
     /// Duration of each of the two attack rounds.
@@ -71,7 +71,7 @@ pub fn attack_names() -> Vec<&'static str> {
 }
 
 /// Runs two rounds of attacks against one server.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("hostile");
     report.add_measurement("seed", plan.seed);
     let spec = NodeSpec::standalone(
@@ -84,11 +84,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let http = node.spec.address();
-    loadtest::grpc::wait_until_open(&[http]).await?;
+    loadtest::grpc::wait_for_grpc_ports(&[http]).await?;
     let large = "x".repeat(LARGE_BYTES);
     let published = node.client(START_TIMEOUT).publish(LARGE_KEY, &large).await;
     anyhow::ensure!(
-        published.is_done(),
+        published.is_success(),
         "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
     );
 
@@ -159,7 +159,7 @@ fn set_under_attack(diaries: &[(&str, Arc<ClientRecorder>)], is: bool) {
     diaries.for_each(|(_, diary)| diary.under_attack.store(is, Ordering::Relaxed));
 }
 
-fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
+fn selected_attacks(plan: &HostilePlan) -> Vec<(Attack, Arc<AtomicU64>)> {
     let attacks = ATTACKS.iter().copied();
     let chosen =
         attacks.filter(|attack| plan.only.is_empty() || plan.only.iter().any(|name| name == attack.name));
@@ -179,7 +179,7 @@ fn attack_source_address(attack: &str) -> Ipv4Addr {
 
 async fn run_attack_round(
     node: &Node,
-    plan: &Plan,
+    plan: &HostilePlan,
     round: u64,
     counts: &mut [(Attack, Arc<AtomicU64>)],
     memory: &mut MemoryMonitor,
@@ -255,7 +255,7 @@ fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_ma
     if p99 > p99_max {
         report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
-    report.require(found.under_attack.count() >= 100, || {
+    report.mark_inconclusive_unless(found.under_attack.count() >= 100, || {
         format!(
             "{name}: only {} requests completed during the attacks",
             found.under_attack.count()
@@ -278,7 +278,7 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
-        report.require(done > 0, || format!("attack {} was not executed", attack.name));
+        report.mark_inconclusive_unless(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
             report.add_violation(format!(
                 "{}: the log does not contain the attacker's address",

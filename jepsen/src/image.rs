@@ -97,7 +97,7 @@ impl DataDirImage {
         };
         let files = self.files.iter();
         files
-            .filter(|(path, content)| (is_table(path) || is_journal(path)) && !is_kept(path, &content.used))
+            .filter(|(path, content)| (is_sst_file(path) || is_wal_file(path)) && !is_kept(path, &content.used))
             .map(|(path, _)| path.clone())
             .collect()
     }
@@ -109,19 +109,19 @@ fn trim_leading_zeros(bytes: &[u8]) -> &[u8] {
 
 /// True for a table file of the log or state database.
 #[must_use]
-pub fn is_table(path: &Path) -> bool {
+pub fn is_sst_file(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.parent().is_some_and(|parent| parent.ends_with("tables"))
 }
 
 /// True for a WAL file of the log or state database.
 #[must_use]
-pub fn is_journal(path: &Path) -> bool {
+pub fn is_wal_file(path: &Path) -> bool {
     !path.starts_with(QUARANTINE_DIR) && path.extension().is_some_and(|extension| extension == "jnl")
 }
 
 /// Returns true if `name` is the quarantine name of a WAL file tail left by an interrupted write.
 #[must_use]
-pub fn is_journal_tail(name: &str) -> bool {
+pub fn is_quarantined_wal_tail(name: &str) -> bool {
     name.split_once(".jnl-from-").is_some_and(|(_, from)| from != "0")
 }
 
@@ -188,7 +188,7 @@ pub fn copy_directory(from: &Path, to: &Path) -> io::Result<()> {
 pub(crate) mod tests {
     use super::*;
 
-    pub(crate) fn image(files: &[(&str, &[u8])]) -> DataDirImage {
+    pub(crate) fn build_image(files: &[(&str, &[u8])]) -> DataDirImage {
         let mut image = DataDirImage::default();
         for (path, bytes) in files {
             let path = PathBuf::from(path);
@@ -204,10 +204,10 @@ pub(crate) mod tests {
     fn image_replaces_directory_and_round_trips() {
         let scratch = loadtest::process::ScratchDir::new(None, "jepsen-image").expect("scratch");
         let dir = scratch.path().join("db");
-        image(&[("aside/1-old", b"old")]).write(&dir).expect("written");
+        build_image(&[("aside/1-old", b"old")]).write(&dir).expect("written");
         assert_eq!(quarantined_names(&dir).expect("listed"), ["1-old"]);
         let journal = [&b"entries"[..], &[0; 10_000]].concat();
-        let wanted = image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
+        let wanted = build_image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
         wanted.write(&dir).expect("written");
         assert_eq!(fs::read(dir.join("wal/0.jnl")).expect("read"), journal);
         assert_eq!(DataDirImage::read(&dir).expect("read"), wanted);
@@ -216,8 +216,8 @@ pub(crate) mod tests {
 
     #[test]
     fn sst_file_is_lost_unless_in_place_or_quarantined() {
-        let before = image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
-        let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
+        let before = build_image(&[("state/tables/1", b"rows"), ("mark", b"vote")]);
+        let lost = |files: &[(&str, &[u8])]| before.lost_files(&build_image(files)).len();
         assert_eq!(lost(&[("state/tables/1", b"rows")]), 0);
         assert_eq!(lost(&[("aside/1-state/tables/1", b"rows")]), 0);
         assert_eq!(lost(&[("mark", b"vote")]), 1);
@@ -227,8 +227,8 @@ pub(crate) mod tests {
 
     #[test]
     fn truncated_wal_file_is_lost_unless_tail_is_quarantined() {
-        let before = image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
-        let lost = |files: &[(&str, &[u8])]| before.lost_files(&image(files)).len();
+        let before = build_image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
+        let lost = |files: &[(&str, &[u8])]| before.lost_files(&build_image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);
         assert_eq!(lost(&[("wal/0.jnl", b"one\0"), ("aside/1-end", b"\0two")]), 0);
         assert_eq!(lost(&[("wal/0.jnl", b"one\0")]), 1);

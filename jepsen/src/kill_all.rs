@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
 const WRITERS: usize = 16;
@@ -32,9 +32,9 @@ pub async fn run(
     let mut cluster = Cluster::start_on_loopback(server, nodes, scratch.path()).await?;
     let ledger = Arc::new(Ledger::default());
     let mut rng = SeededRng::new(seed);
-    let mut recoveries = Durations::default();
+    let mut recoveries = DurationSamples::default();
     for round in 1..=rounds {
-        let before = ledger.count(WriteOutcome::Done);
+        let before = ledger.count_with_outcome(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
         sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         for node in &mut cluster.nodes {
@@ -42,19 +42,19 @@ pub async fn run(
         }
         let killed = Instant::now();
         writers.stop().await;
-        if let Err(error) = cluster.repair(START_TIMEOUT).await {
+        if let Err(error) = cluster.restart_and_resume_all(START_TIMEOUT).await {
             report.add_violation(format!(
                 "round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"
             ));
             break;
         }
         recoveries.add(killed.elapsed());
-        let written = ledger.count(WriteOutcome::Done) - before;
+        let written = ledger.count_with_outcome(WriteOutcome::Done) - before;
         log_progress(format!(
             "round {round} of {rounds}: {written} acknowledged, recovered after {} ms",
             killed.elapsed().as_millis()
         ));
-        report.require(written > 0, || {
+        report.mark_inconclusive_unless(written > 0, || {
             format!("round {round}: nothing was acknowledged before the kill")
         });
     }
@@ -63,8 +63,8 @@ pub async fn run(
     }
     report.add_measurement("rounds", recoveries.count());
     report.add_measurement("time from the kill until all nodes accept writes", &recoveries);
-    ledger.check(&cluster.addresses(), &mut report).await;
-    report.require(recoveries.count() == rounds, || {
+    ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
+    report.mark_inconclusive_unless(recoveries.count() == rounds, || {
         "not all kill-and-restart rounds were completed".to_owned()
     });
     Ok(report)

@@ -12,7 +12,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::disk_probe::DiskProbe;
 use crate::ledger::{Ledger, WriteOutcome, Writers, time_to_first_acknowledged_write};
 use crate::node::POLL_INTERVAL;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Guaranteed p99 of the time from the kill until the first acknowledged write.
 pub const FAILOVER_P99_MAX: Duration = Duration::from_millis(1500);
@@ -26,7 +26,7 @@ const FAILOVER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// Parameters of the leader failover scenario.
 #[derive(Debug, Clone, Copy)]
-pub struct Plan {
+pub struct LeaderKillPlan {
     /// Number of nodes.
     pub nodes: usize,
     /// Number of times to kill the leader.
@@ -46,7 +46,7 @@ const WRITES_PER_KILL: usize = 10;
 
 /// Kills the leader `count` times while clients write to all nodes, and restarts it each time. At the end every node
 /// must have all acknowledged writes.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: LeaderKillPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("leader-kill");
     report.add_measurement("seed", plan.seed);
     let mut cluster = Cluster::start_on_loopback(server, plan.nodes, scratch.path()).await?;
@@ -54,7 +54,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     let ledger = Arc::new(Ledger::default());
     let writers = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
     let mut rng = SeededRng::new(plan.seed);
-    let (mut failovers, mut on_a_sound_disk) = (Durations::default(), Durations::default());
+    let (mut failovers, mut on_a_sound_disk) = (DurationSamples::default(), DurationSamples::default());
     let probe = DiskProbe::start(scratch.path())?;
     for kill in 1..=plan.count {
         // The kill happens at a random time, so that it hits every phase of a batch and of a heartbeat.
@@ -68,7 +68,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
             }
         };
         let killed = Instant::now();
-        cluster.nodes[leader].kill_now()?;
+        cluster.nodes[leader].send_sigkill()?;
         let survivors: Vec<_> = addresses
             .iter()
             .copied()
@@ -106,24 +106,24 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     report.add_measurement("failover time, excluding failovers with a disk stall", &on_a_sound_disk);
     report.add_measurement(
         "disk sync latency, measured alongside the servers",
-        probe.durations(),
+        probe.fsync_durations(),
     );
-    ledger.check(&addresses, &mut report).await;
+    ledger.verify_on_nodes(&addresses, &mut report).await;
     if let Some(limit) = plan.failover_p99 {
         check_failover_time(&on_a_sound_disk, limit, plan.count, &mut report);
     }
     check_minimum_load(
         failovers.count(),
         plan.count,
-        ledger.count(WriteOutcome::Done),
+        ledger.count_with_outcome(WriteOutcome::Done),
         &mut report,
     );
     Ok(report)
 }
 
 fn check_minimum_load(kills: usize, wanted: usize, writes: usize, report: &mut Report) {
-    report.require(kills == wanted, || format!("only {kills} of {wanted} kills"));
-    report.require(writes >= wanted * WRITES_PER_KILL, || {
+    report.mark_inconclusive_unless(kills == wanted, || format!("only {kills} of {wanted} kills"));
+    report.mark_inconclusive_unless(writes >= wanted * WRITES_PER_KILL, || {
         format!("only {writes} writes were acknowledged: the load is too low")
     });
 }
@@ -131,7 +131,7 @@ fn check_minimum_load(kills: usize, wanted: usize, writes: usize, report: &mut R
 /// Waits until this many writes are acknowledged. Only slow machines actually have to wait.
 async fn wait_for_writes(ledger: &Ledger, count: usize) {
     let deadline = Instant::now() + HEAL_TIMEOUT;
-    while ledger.count(WriteOutcome::Done) < count && Instant::now() < deadline {
+    while ledger.count_with_outcome(WriteOutcome::Done) < count && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
     }
 }
@@ -143,11 +143,11 @@ fn log_kill(kill: usize, of: usize, node: usize, taken: Duration, stall: Duratio
     ));
 }
 
-fn check_failover_time(on_a_sound_disk: &Durations, limit: Duration, kills: usize, report: &mut Report) {
+fn check_failover_time(on_a_sound_disk: &DurationSamples, limit: Duration, kills: usize, report: &mut Report) {
     if on_a_sound_disk.percentile(99) > limit {
         report.add_violation(format!("p99 failover time exceeds {} ms", limit.as_millis()));
     }
-    report.require(on_a_sound_disk.count() * 2 > kills, || {
+    report.mark_inconclusive_unless(on_a_sound_disk.count() * 2 > kills, || {
         format!(
             "the disk stalled during {} of {kills} failovers",
             kills - on_a_sound_disk.count()

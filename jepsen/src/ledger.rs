@@ -58,11 +58,11 @@ pub struct Ledger {
 }
 
 /// Returns the Data ID of the write with this number.
-fn key(number: u64) -> String {
+fn data_id(number: u64) -> String {
     format!("ledger.{number}")
 }
 
-fn value(number: u64) -> String {
+fn unique_content(number: u64) -> String {
     format!("unique value of write {number}")
 }
 
@@ -73,7 +73,7 @@ impl Ledger {
     /// then ignores it, which is correct, since no client received an acknowledgement.
     pub async fn write(&self, client: &mut Client, node: usize) -> WriteOutcome {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let outcome = match client.publish(&key(number), &value(number)).await {
+        let outcome = match client.publish(&data_id(number), &unique_content(number)).await {
             Outcome::Done(()) => WriteOutcome::Done,
             Outcome::Refused(_) => WriteOutcome::Refused,
             Outcome::Unknown(_) => WriteOutcome::Unknown,
@@ -91,7 +91,7 @@ impl Ledger {
 
     /// Number of writes with this outcome.
     #[must_use]
-    pub fn count(&self, output: WriteOutcome) -> usize {
+    pub fn count_with_outcome(&self, output: WriteOutcome) -> usize {
         self.entries_snapshot()
             .iter()
             .filter(|line| line.outcome == output)
@@ -116,7 +116,7 @@ impl Ledger {
 
     /// Reads every write locally from every node, and reports writes that are missing, wrong, or present although
     /// rejected. A follower has 10 s to catch up. Also adds the counts to the report.
-    pub async fn check(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
+    pub async fn verify_on_nodes(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
         let lines = Arc::new(self.entries_snapshot());
         let of = |output| lines.iter().filter(|line| line.outcome == output).count();
         report.add_measurement(
@@ -183,10 +183,10 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
     let mut client = Client::new(address, READ_TIMEOUT);
     for LedgerEntry { number, node, .. } in lines {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-        let mut times = client.write_count(&key(*number)).await;
-        while !times.is_done() && Instant::now() < deadline {
+        let mut times = client.history_count(&data_id(*number)).await;
+        while !times.is_success() && Instant::now() < deadline {
             sleep(Duration::from_millis(50)).await;
-            times = client.write_count(&key(*number)).await;
+            times = client.history_count(&data_id(*number)).await;
         }
         match times {
             Outcome::Done(0 | 1) => {}
@@ -214,10 +214,10 @@ async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepa
         outcome,
         node,
     } = line;
-    let found = client.get(&key(*number), false).await;
+    let found = client.get(&data_id(*number), false).await;
     let sent_to = node + 1;
     match (outcome, found) {
-        (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Discrepancy {
+        (_, Outcome::Done(Some(found))) if found != unique_content(*number) => Some(Discrepancy {
             description: format!("write {number} (sent to node {sent_to}) was read back as {found:?}"),
             is_pending: false,
         }),

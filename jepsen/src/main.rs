@@ -55,7 +55,7 @@ enum Scenario {
     /// Inject random faults while instances register, move and deregister; check that exactly the live ones are listed.
     Naming(NamingArguments),
     /// Test a degraded cluster: full or stalled disks, broken links, clock skew, corrupt members (requires root).
-    Degraded(degraded::Plan),
+    Degraded(degraded::DegradedPlan),
     /// Start servers with empty data directories on a busy machine; check that each serves its acknowledged writes.
     FirstStarts {
         /// Number of server starts to test.
@@ -86,9 +86,9 @@ enum Scenario {
         seed: u64,
     },
     /// Kill all nodes simultaneously under load; check that no acknowledged write is lost.
-    KillAll(RoundsArguments),
+    KillAll(CrashAllArguments),
     /// Like kill-all, but also discard unsynced data (requires root and loop devices).
-    PowerCut(RoundsArguments),
+    PowerCut(CrashAllArguments),
     /// Repeatedly fill a data volume with configs and free it by deleting them (requires root).
     SmallVolume {
         /// Volume sizes in MiB; one run per size.
@@ -133,19 +133,19 @@ enum Scenario {
     /// loss.
     PutBack,
     /// Kill a node of an older version under full load; check that this version opens its data directory intact.
-    OldCrash(old_version_crash::Plan),
+    OldCrash(old_version_crash::CrashUpgradePlan),
     /// Corrupt each file of a data directory and fail each startup system call; check that no data is lost or served
     /// incorrectly.
-    Folder(data_dir::Plan),
+    Folder(data_dir::DataDirTestPlan),
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
-    QuietYear(quiet_year::Plan),
+    QuietYear(quiet_year::YearSimulationPlan),
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
     /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
     Chaos(ChaosArguments),
     /// Check that the chaos and naming scenarios detect each injected bug (needs `--features seeded-bugs`).
-    Seeded(SeededArguments),
+    Seeded(InjectedBugsArguments),
     /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
     Hostile(HostileArguments),
     /// Check that misconfigured servers report clear, actionable errors.
@@ -303,7 +303,7 @@ struct HostileArguments {
 }
 
 #[derive(Debug, Args)]
-struct SeededArguments {
+struct InjectedBugsArguments {
     /// Test only these injected bugs.
     #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded_bugs::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
@@ -325,7 +325,7 @@ struct SeededArguments {
 }
 
 #[derive(Debug, Args)]
-struct RoundsArguments {
+struct CrashAllArguments {
     /// Number of times to crash and restart all nodes.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
@@ -413,7 +413,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             seed,
         } => {
             let clocks = Duration::from_secs_f64(clocks);
-            let plan = scheduled_release::Plan {
+            let plan = scheduled_release::ScheduledReleasePlan {
                 count,
                 clocks,
                 library,
@@ -421,10 +421,10 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             };
             scheduled_release::run(server, scratch, plan).await
         }
-        Scenario::KillAll(RoundsArguments { rounds, nodes, seed }) => {
+        Scenario::KillAll(CrashAllArguments { rounds, nodes, seed }) => {
             kill_all::run(server, scratch, nodes, rounds, seed).await
         }
-        Scenario::PowerCut(RoundsArguments { rounds, nodes, seed }) => {
+        Scenario::PowerCut(CrashAllArguments { rounds, nodes, seed }) => {
             power_cut::run(server, scratch, nodes, rounds, seed).await
         }
         Scenario::SmallVolume { size, rounds } => small_volume::run(server, scratch, &size, rounds).await,
@@ -434,11 +434,11 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
-            let from = older_binary(&from)?;
+            let from = resolve_older_binary(&from)?;
             logins::run(
                 server,
                 scratch,
-                &logins::Plan {
+                &logins::AuthRolloutPlan {
                     from,
                     timeout_multiplier: patience,
                 },
@@ -448,20 +448,20 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
         Scenario::PutBack => restored_copy::run(server, scratch).await,
         Scenario::OldCrash(mut plan) => {
-            plan.from = older_binary(&plan.from)?;
+            plan.from = resolve_older_binary(&plan.from)?;
             old_version_crash::run(server, scratch, &plan).await
         }
         Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
         Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
         Scenario::Syncs => syncs::run(server, scratch).await,
         Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
-        Scenario::Seeded(seeded) => run_seeded_bugs(server, scratch, seeded).await,
+        Scenario::Seeded(seeded) => run_injected_bugs(server, scratch, seeded).await,
         Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
         Scenario::Errors { only } => errors::run(server, scratch, &only).await,
     }
 }
 
-fn older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
+fn resolve_older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(from)
         .with_context(|| format!("{}: specify the older server binary with --from", from.display()))
 }
@@ -471,7 +471,7 @@ async fn run_leader_kill(
     scratch: &ScratchDir,
     kills: LeaderKillArguments,
 ) -> anyhow::Result<Report> {
-    let plan = leader_kill::Plan {
+    let plan = leader_kill::LeaderKillPlan {
         nodes: kills.nodes,
         count: kills.count,
         writers: kills.writers,
@@ -487,8 +487,8 @@ async fn run_upgrade(
     scratch: &ScratchDir,
     upgrade: UpgradeArguments,
 ) -> anyhow::Result<Report> {
-    let plan = upgrade::Plan {
-        from: older_binary(&upgrade.from)?,
+    let plan = upgrade::UpgradePlan {
+        from: resolve_older_binary(&upgrade.from)?,
         writers: upgrade.writers,
         rate: upgrade.rate,
         clients: upgrade.clients,
@@ -504,7 +504,7 @@ async fn run_hostile(
     hostile: HostileArguments,
 ) -> anyhow::Result<Report> {
     if let Some(case) = hostile.case {
-        let plan = hostile::overload::Plan {
+        let plan = hostile::overload::OverloadPlan {
             case,
             sdks: hostile.sdks,
             flood_duration: Duration::from_secs(hostile.seconds),
@@ -513,7 +513,7 @@ async fn run_hostile(
         };
         return Box::pin(hostile::overload::run(server, scratch, &plan)).await;
     }
-    let plan = hostile::Plan {
+    let plan = hostile::HostilePlan {
         seed: hostile.seed,
         round_duration: Duration::from_secs(hostile.seconds),
         only: hostile.only,
@@ -523,14 +523,14 @@ async fn run_hostile(
     hostile::run(server, scratch, &plan).await
 }
 
-async fn run_seeded_bugs(
+async fn run_injected_bugs(
     server: &std::path::Path,
     scratch: &ScratchDir,
-    seeded: SeededArguments,
+    seeded: InjectedBugsArguments,
 ) -> anyhow::Result<Report> {
-    let plan = seeded_bugs::Plan {
+    let plan = seeded_bugs::BugDetectionPlan {
         only: seeded.only,
-        first_seed: seeded.seed.unwrap_or_else(chaos::fresh_seed),
+        first_seed: seeded.seed.unwrap_or_else(chaos::seed_from_clock),
         duration: Duration::from_secs(seeded.seconds),
         runs: seeded.runs,
         network: seeded.network,
@@ -551,7 +551,7 @@ struct RunSeries {
 impl RunSeries {
     fn new(seed: Option<u64>, wanted: u64, retries_left: u64) -> Self {
         Self {
-            seed: seed.unwrap_or_else(chaos::fresh_seed),
+            seed: seed.unwrap_or_else(chaos::seed_from_clock),
             passed: 0,
             wanted: wanted.max(1),
             retries_left,
@@ -591,7 +591,7 @@ async fn run_naming_series(
     let mut runs = RunSeries::new(arguments.seed, arguments.runs, arguments.again);
     loop {
         let seed = runs.seed;
-        let plan = naming::Plan {
+        let plan = naming::NamingTestPlan {
             seed,
             duration: Duration::from_secs(arguments.seconds),
             nodes: arguments.nodes,
@@ -622,7 +622,7 @@ async fn run_chaos_series(
     let mut runs = RunSeries::new(chaos.seed, chaos.runs, chaos.again);
     loop {
         let seed = runs.seed;
-        let plan = chaos::Plan {
+        let plan = chaos::ChaosPlan {
             seed,
             duration: Duration::from_secs(chaos.seconds),
             nodes: chaos.nodes,

@@ -21,9 +21,9 @@ use crate::chaos::network::{Network, PartitionMethod};
 use crate::chaos::{ChaosTimeouts, form_cluster};
 use crate::cluster::Cluster;
 use crate::node::POLL_INTERVAL;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 use checker::{EXPIRY_SLACK, Findings, LOST_NODE_GRACE_PERIOD, QUIET_PERIOD};
-use clients::{REQUEST_TIMEOUT, SERVICES, SharedState};
+use clients::{REQUEST_TIMEOUT, SERVICES, SharedClientState};
 use observers::SubscriberLists;
 use record::{
     EndReason, FaultPeriods, ListSource, ListedInstance, Micros, RequestKind, RunRecord, SECOND,
@@ -57,7 +57,7 @@ const ISOLATED_REQUESTS_MIN: usize = 5;
 
 /// Parameters of a service registry fault test.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct NamingTestPlan {
     /// Seed for the faults, their timing and the clients' choices.
     pub seed: u64,
     /// Duration of the fault phase.
@@ -83,21 +83,21 @@ pub struct Plan {
 pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
-pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &NamingTestPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("naming");
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
-    let mut specs = Cluster::specs(&std::path::absolute(server)?, plan.nodes, directory)?;
+    let mut specs = Cluster::node_specs(&std::path::absolute(server)?, plan.nodes, directory)?;
     for spec in &mut specs {
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let mut network = Network::create(plan.network, &mut specs, directory).await?;
-    report.add_measurement("partition method", network.kind());
+    report.add_measurement("partition method", network.method_name());
     let mut cluster = form_cluster(specs, &network, plan.limits).await?;
 
     let history = History::begin();
-    let world = Arc::new(SharedState {
+    let world = Arc::new(SharedClientState {
         log: Arc::new(SharedRunRecord::begin(history.started_at())),
         addresses: cluster.addresses(),
         settle: AtomicBool::new(false),
@@ -138,7 +138,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
             ));
         }
     }
-    cluster.repair(plan.limits.start).await?;
+    cluster.restart_and_resume_all(plan.limits.start).await?;
     check_convergence(&world, &reported, plan, &mut report).await;
     drop((clients, observers));
     let record = world.log.take(history.faults());
@@ -164,9 +164,9 @@ type InstanceListsByService = BTreeMap<u32, Vec<ListedInstance>>;
 /// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
 /// must have the same lists.
 async fn check_convergence(
-    world: &Arc<SharedState>,
+    world: &Arc<SharedClientState>,
     reported: &SubscriberLists,
-    plan: &Plan,
+    plan: &NamingTestPlan,
     report: &mut Report,
 ) {
     world.settle.store(true, Ordering::Relaxed);
@@ -191,7 +191,7 @@ async fn check_convergence(
         sleep(POLL_INTERVAL).await;
     }
     let settled = world.settled.load(Ordering::Relaxed);
-    report.require(settled == CLIENTS, || {
+    report.mark_inconclusive_unless(settled == CLIENTS, || {
         format!("{} clients did not complete their final registration or deregistration", CLIENTS - settled)
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
@@ -220,11 +220,11 @@ async fn check_convergence(
         "instances registered at the end of the run",
         expected_instances(world).values().map(Vec::len).sum::<usize>(),
     );
-    check_final_stamps(world, report);
+    check_final_timestamps(world, report);
 }
 
 /// One client for each node.
-fn node_clients(world: &SharedState) -> Vec<Client> {
+fn node_clients(world: &SharedClientState) -> Vec<Client> {
     world
         .addresses
         .iter()
@@ -234,12 +234,12 @@ fn node_clients(world: &SharedState) -> Vec<Client> {
 
 /// Waits until every node returns instance lists. A started node returns 503 until it has loaded the registry.
 async fn wait_until_all_respond(
-    world: &SharedState,
+    world: &SharedClientState,
     readers: &mut [Client],
     timeout: Duration,
 ) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    while let Err(reason) = all_lists(world, readers).await {
+    while let Err(reason) = fetch_all_instance_lists(world, readers).await {
         anyhow::ensure!(
             started.elapsed() < timeout,
             "not all nodes serve instance lists: {reason}"
@@ -254,15 +254,15 @@ fn format_millis(duration: Duration) -> String {
 }
 
 /// Fetches all instance lists from every node.
-async fn all_lists(
-    world: &SharedState,
+async fn fetch_all_instance_lists(
+    world: &SharedClientState,
     readers: &mut [Client],
 ) -> Result<Vec<InstanceListsByService>, String> {
     let mut all = Vec::new();
     for (node, reader) in readers.iter_mut().enumerate() {
         let mut lists = InstanceListsByService::new();
         for number in 0..SERVICES {
-            let listed = observers::list_once(world, reader, node, number).await;
+            let listed = observers::query_instance_list(world, reader, node, number).await;
             lists.insert(
                 number,
                 listed.map_err(|reason| format!("node {}: {reason}", node + 1))?,
@@ -274,13 +274,13 @@ async fn all_lists(
 }
 
 async fn wait_for_equal_lists(
-    world: &SharedState,
+    world: &SharedClientState,
     readers: &mut [Client],
     timeout: Duration,
 ) -> Result<Duration, String> {
     let started = Instant::now();
     loop {
-        let found = all_lists(world, readers).await;
+        let found = fetch_all_instance_lists(world, readers).await;
         let differ = match found {
             Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(started.elapsed()),
             Ok(all) => format!("{all:?}"),
@@ -295,7 +295,7 @@ async fn wait_for_equal_lists(
 
 /// The instances that must exist according to the clients: the newest registration of each instance, unless it has
 /// ended.
-fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
+fn expected_instances(world: &SharedClientState) -> BTreeMap<u32, Vec<(u32, u32)>> {
     let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
         (0..SERVICES).map(|number| (number, Vec::new())).collect();
     let lives = world.log.read(|record| record.lives.clone());
@@ -314,11 +314,11 @@ fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
 
 /// The first difference between the expected instances and the lists of nodes or subscribers.
 async fn first_mismatch(
-    world: &SharedState,
+    world: &SharedClientState,
     reported: &SubscriberLists,
     readers: &mut [Client],
 ) -> Option<String> {
-    let all = match all_lists(world, readers).await {
+    let all = match fetch_all_instance_lists(world, readers).await {
         Ok(all) => all,
         Err(reason) => return Some(reason),
     };
@@ -333,7 +333,7 @@ async fn first_mismatch(
                 .zip(wanted)
                 .all(|((instance, keeper, healthy), (alive, wanted))| {
                     let since = now.saturating_sub(90 * SECOND);
-                    let open = clients::is_in_doubt(&doubts, *instance, since);
+                    let open = clients::has_indeterminate_request(&doubts, *instance, since);
                     instance == alive && *healthy && (keeper == wanted || open)
                 })
     };
@@ -365,7 +365,7 @@ async fn first_mismatch(
 
 /// Checks the timestamps of the final lists: a client that saw different content earlier, on any node, must not
 /// mistake the final list for an older one.
-fn check_final_stamps(world: &SharedState, report: &mut Report) {
+fn check_final_timestamps(world: &SharedClientState, report: &mut Report) {
     let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();
         for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
@@ -394,7 +394,7 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
 }
 
 /// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
-fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
+fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &NamingTestPlan, report: &mut Report) {
     let Findings {
         violations,
         presence_checks,
@@ -452,28 +452,28 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     ] {
         report.add_measurement(
             &format!("latency of {what:?} requests to running nodes"),
-            latencies(record, what),
+            request_latencies(record, what),
         );
     }
     let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
-    report.require(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
+    report.mark_inconclusive_unless(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
         format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
-    report.require(presence_checks > 0 && absence_checks > 0, || {
+    report.mark_inconclusive_unless(presence_checks > 0 && absence_checks > 0, || {
         "too few instance lists were checked for missing and stale instances".to_owned()
     });
     let answered_alone: usize = isolated_requests.values().sum();
     let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
-    report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
+    report.mark_inconclusive_unless(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")
     });
-    report.require(pushes > 0, || "no pushes were received".to_owned());
+    report.mark_inconclusive_unless(pushes > 0, || "no pushes were received".to_owned());
 }
 
 /// Latencies of successful requests to running nodes.
-fn latencies(record: &RunRecord, what: RequestKind) -> Durations {
+fn request_latencies(record: &RunRecord, what: RequestKind) -> DurationSamples {
     let problems = FaultPeriods::new(&record.faults, &record.seen);
-    let mut durations = Durations::default();
+    let mut durations = DurationSamples::default();
     let of_it = record
         .asked
         .iter()

@@ -170,7 +170,7 @@ impl Node {
 
     /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending fsync, but
     /// none of its threads runs any more.
-    pub fn kill_now(&mut self) -> anyhow::Result<()> {
+    pub fn send_sigkill(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child {
             child.signal(Signal::KILL)?;
         }
@@ -291,7 +291,7 @@ impl Node {
                     "node {} exited ({}); output:\n{}",
                     self.spec.id,
                     describe_exit_status(status),
-                    tail(&self.output())
+                    last_log_lines(&self.output())
                 );
             }
             match client
@@ -303,7 +303,7 @@ impl Node {
             }
             sleep(POLL_INTERVAL).await;
         }
-        let output = tail(&self.output());
+        let output = last_log_lines(&self.output());
         anyhow::bail!(
             "node {} accepted no write within {} s ({last}); output:\n{output}",
             self.spec.id,
@@ -314,7 +314,7 @@ impl Node {
 
 /// The last lines of a log.
 #[must_use]
-pub fn tail(text: &str) -> String {
+pub fn last_log_lines(text: &str) -> String {
     const LINES: usize = 15;
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(LINES)..].join("\n")

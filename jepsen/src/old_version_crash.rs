@@ -16,9 +16,9 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::image::{self, is_journal_tail, is_table};
+use crate::image::{self, is_quarantined_wal_tail, is_sst_file};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::node::{Node, POLL_INTERVAL, tail};
+use crate::node::{Node, POLL_INTERVAL, last_log_lines};
 use crate::verdict::{Report, log_progress};
 
 /// Number of clients that write large configs as fast as they can.
@@ -37,7 +37,7 @@ const LOAD_TIMEOUT: Duration = Duration::from_secs(300);
 
 /// Parameters of the crash-then-upgrade scenario.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct CrashUpgradePlan {
     /// Path to the server binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     pub from: PathBuf,
@@ -54,9 +54,9 @@ struct WriteCount {
 }
 
 /// Fills and kills the older node. The new version must serve all data, both immediately and after it is killed itself.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("old-crash");
-    let mut spec = Cluster::specs(&plan.from, 1, scratch.path())?.remove(0);
+    let mut spec = Cluster::node_specs(&plan.from, 1, scratch.path())?.remove(0);
     // Raise the write timeout: a client stops at its first timeout, which a busy machine could otherwise
     // cause.
     spec.extra
@@ -71,10 +71,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     );
     let small = Writers::start(&ledger, &[address], 2, 50.0);
     let large: JoinSet<_> = (0..WRITERS)
-        .map(|writer| write(address, writer, Arc::clone(&contents)))
+        .map(|writer| write_until_failure(address, writer, Arc::clone(&contents)))
         .collect();
     let deadline = Instant::now() + LOAD_TIMEOUT;
-    while image::count_files(&dir, "state", is_table)? < plan.tables
+    while image::count_files(&dir, "state", is_sst_file)? < plan.tables
         && node.is_running()
         && Instant::now() < deadline
     {
@@ -84,21 +84,21 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     anyhow::ensure!(
         node.is_running() && !node.output().contains("volume is nearly full"),
         "the older node exited, or its volume is full; output:\n{}",
-        tail(&node.output())
+        last_log_lines(&node.output())
     );
     node.kill()?;
     small.stop().await;
     let written = large.join_all().await.concat();
-    let tables = image::count_files(&dir, "state", is_table)?;
+    let tables = image::count_files(&dir, "state", is_sst_file)?;
     report.add_measurement("state SST files when the node was killed", tables);
     report.add_measurement(
         "large writes",
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
-    report.require(tables >= plan.tables, || {
+    report.mark_inconclusive_unless(tables >= plan.tables, || {
         format!("only {tables} of the required {} SST files were created", plan.tables)
     });
-    report.require(ledger.count(WriteOutcome::Done) > 0, || {
+    report.mark_inconclusive_unless(ledger.count_with_outcome(WriteOutcome::Done) > 0, || {
         "no small write was acknowledged".to_owned()
     });
     node.spec.server = server.to_owned();
@@ -123,24 +123,24 @@ async fn start_and_verify_twice(
                 return Ok(report);
             }
         }
-        ledger.check(&[address], &mut report).await;
+        ledger.verify_on_nodes(&[address], &mut report).await;
         let mut client = node.client(START_TIMEOUT);
         for written in written {
             let key = key(written.config);
-            let found = (client.get(&key, false).await, client.write_count(&key).await);
+            let found = (client.get(&key, false).await, client.history_count(&key).await);
             if let Err(wrong) = check_config(written, contents, found) {
                 report.add_violation(format!("after the {start} start, {key}: {wrong}"));
             }
         }
         report.add_measurement(
             &format!("SST files after the {start} start"),
-            image::count_files(&dir, "state", is_table)?,
+            image::count_files(&dir, "state", is_sst_file)?,
         );
         node.kill()?;
     }
     for name in image::quarantined_names(&dir)?
         .iter()
-        .filter(|name| !is_journal_tail(name))
+        .filter(|name| !is_quarantined_wal_tail(name))
     {
         report.add_violation(format!("{name} was quarantined in aside/"));
     }
@@ -152,7 +152,7 @@ fn key(config: u32) -> String {
 }
 
 /// Writes the configs of one client round-robin, until a write fails.
-async fn write(address: SocketAddr, writer: u32, contents: Arc<ContentGenerator>) -> Vec<WriteCount> {
+async fn write_until_failure(address: SocketAddr, writer: u32, contents: Arc<ContentGenerator>) -> Vec<WriteCount> {
     let mut client = Client::new(address, START_TIMEOUT);
     let configs = writer * CONFIGS_PER_WRITER..(writer + 1) * CONFIGS_PER_WRITER;
     let mut all: Vec<WriteCount> = configs

@@ -77,11 +77,11 @@ pub async fn run(
     );
     report.add_measurement("writes to the paused leader that were not acknowledged", tally.refused_late);
     report.add_measurement("linearizable reads served after the leader resumed", tally.fresh_reads);
-    report.require(tally.new_leaders == rounds, || {
+    report.mark_inconclusive_unless(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.require(answered > 0, || "no write sent to the paused leader received a response".to_owned());
+    report.mark_inconclusive_unless(answered > 0, || "no write sent to the paused leader received a response".to_owned());
     Ok(report)
 }
 
@@ -95,12 +95,12 @@ async fn check_before_and_after_restart(
         if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
             report.add_violation(format!("{when}: {error:#}"));
         }
-        ledger.check(&cluster.addresses(), report).await;
+        ledger.verify_on_nodes(&cluster.addresses(), report).await;
         if when == "after the last pause" {
             for node in &mut cluster.nodes {
                 node.kill()?;
             }
-            cluster.repair(START_TIMEOUT).await?;
+            cluster.restart_and_resume_all(START_TIMEOUT).await?;
         }
     }
     Ok(())
@@ -148,7 +148,7 @@ async fn run_round(
     // The register is written through the new leader. Only then are the reads sent to the old one.
     let mut other = Client::new(survivors[0].1, QUEUED_REQUEST_TIMEOUT);
     let register = format!("round {round}");
-    let set = other.publish(REGISTER, &register).await.is_done();
+    let set = other.publish(REGISTER, &register).await.is_success();
     let reads: Vec<_> = readers
         .into_iter()
         .map(|mut client| tokio::spawn(async move { client.get(REGISTER, true).await }))

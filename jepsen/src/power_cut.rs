@@ -44,7 +44,7 @@ pub async fn run(
             }
         }
     }
-    let mut specs = Cluster::specs(server, nodes, scratch.path())?;
+    let mut specs = Cluster::node_specs(server, nodes, scratch.path())?;
     for (spec, disk) in specs.iter_mut().zip(&disks) {
         spec.data = disk.path().join("db");
     }
@@ -54,32 +54,32 @@ pub async fn run(
     let mut rng = SeededRng::new(seed);
     let mut cuts = 0;
     for round in 1..=rounds {
-        let before = ledger.count(WriteOutcome::Done);
+        let before = ledger.count_with_outcome(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
         sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         cut_power(&mut cluster, &mut disks, round % 2 == 1).await?;
         writers.stop().await;
         cuts += 1;
-        if let Err(error) = cluster.repair(START_TIMEOUT).await {
+        if let Err(error) = cluster.restart_and_resume_all(START_TIMEOUT).await {
             report.add_violation(format!(
                 "round {round}: the cluster did not recover after the power cut: {error:#}"
             ));
             break;
         }
-        let written = ledger.count(WriteOutcome::Done) - before;
+        let written = ledger.count_with_outcome(WriteOutcome::Done) - before;
         log_progress(format!(
             "power cut {round} of {rounds}: {written} writes acknowledged before it"
         ));
-        report.require(written > 0, || {
+        report.mark_inconclusive_unless(written > 0, || {
             format!("round {round}: nothing was acknowledged before the power cut")
         });
     }
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("after the last power cut: {error:#}"));
     }
-    ledger.check(&cluster.addresses(), &mut report).await;
+    ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
     report.add_measurement("power cuts of all nodes", cuts);
-    report.require(cuts == rounds, || "not all power cuts were completed".to_owned());
+    report.mark_inconclusive_unless(cuts == rounds, || "not all power cuts were completed".to_owned());
     drop(cluster);
     Ok(report)
 }

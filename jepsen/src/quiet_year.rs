@@ -23,9 +23,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 use crate::api::{GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::image::{ignore_not_found, list_recursively};
-use crate::node::{Node, POLL_INTERVAL, tail};
+use crate::node::{Node, POLL_INTERVAL, last_log_lines};
 use crate::verdict::{Report, log_progress};
-use budget::{Budget, Gauge, MIB};
+use budget::{ResourceBudget, UsageSeries, MIB};
 
 const WRITES_PER_DAY: u32 = 200;
 const DAILY_CONFIGS: u32 = 1_000;
@@ -45,7 +45,7 @@ const DAY_SECONDS: u64 = 86_400;
 
 /// Parameters of the simulation of a year with few writes.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct YearSimulationPlan {
     /// Number of days to simulate. A shorter run still has all steps; with 42 days or more, their history expires.
     #[arg(long, default_value_t = 365, value_parser = clap::value_parser!(u32).range(8..=3_650))]
     pub days: u32,
@@ -77,25 +77,25 @@ struct YearSimulation {
     contents: [ContentGenerator; 3],
     /// The current version of each config; `None` if it was deleted.
     versions: BTreeMap<ConfigId, Option<u32>>,
-    budget: Budget,
-    disk: Gauge,
-    memory: Gauge,
+    budget: ResourceBudget,
+    disk: UsageSeries,
+    memory: UsageSeries,
 }
 
 /// Simulates the days, and checks the size of the data directory and the memory usage at startup.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("quiet-year");
     let mut year = YearSimulation::begin(server, scratch, plan).await?;
     for day in 1..=plan.days {
         if let Err(error) = year.simulate_day(day, plan).await {
             let output = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
-            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", tail(&output)));
+            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", last_log_lines(&output)));
             break;
         }
     }
     if report.violations().is_empty() {
-        let ahead = year.clock_lead_days().await?;
-        report.require(ahead == u64::from(plan.days), || {
+        let ahead = year.days_ahead_of_real_time().await?;
+        report.mark_inconclusive_unless(ahead == u64::from(plan.days), || {
             format!(
                 "the clock of the server is {ahead} days ahead instead of {}",
                 plan.days
@@ -114,7 +114,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
 }
 
 impl YearSimulation {
-    async fn begin(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Self> {
+    async fn begin(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan) -> anyhow::Result<Self> {
         anyhow::ensure!(
             plan.library.exists(),
             "{} is missing: install the Debian package faketime, or specify the library with --library",
@@ -122,7 +122,7 @@ impl YearSimulation {
         );
         let clock = scratch.path().join("clock");
         fs::write(&clock, "+0")?;
-        let mut spec = Cluster::specs(server, 1, scratch.path())?.remove(0);
+        let mut spec = Cluster::node_specs(server, 1, scratch.path())?.remove(0);
         let settings = [
             ("LD_PRELOAD", &*plan.library.to_string_lossy()),
             ("FAKETIME_TIMESTAMP_FILE", &*clock.to_string_lossy()),
@@ -149,14 +149,14 @@ impl YearSimulation {
             day: 0,
             contents: [2_000, 5_000, 10_000_000].map(|size| ContentGenerator::new(1, size)),
             versions: BTreeMap::new(),
-            budget: Budget::default(),
-            disk: Gauge::default(),
-            memory: Gauge::default(),
+            budget: ResourceBudget::default(),
+            disk: UsageSeries::default(),
+            memory: UsageSeries::default(),
         })
     }
 
     /// Simulates one day: the server's daily maintenance, the measurements, then the writes.
-    async fn simulate_day(&mut self, day: u32, plan: &Plan) -> anyhow::Result<()> {
+    async fn simulate_day(&mut self, day: u32, plan: &YearSimulationPlan) -> anyhow::Result<()> {
         let restarts = day.is_multiple_of(7);
         if restarts {
             let status = self.node.terminate(START_TIMEOUT).await?;
@@ -170,7 +170,7 @@ impl YearSimulation {
             self.node.start()?;
             self.node.wait_until_writable(START_TIMEOUT).await?;
         }
-        self.measure(restarts, MAINTENANCE_TIMEOUT * plan.patience)
+        self.measure_usage(restarts, MAINTENANCE_TIMEOUT * plan.patience)
             .await?;
         let daily = (day * WRITES_PER_DAY..(day + 1) * WRITES_PER_DAY)
             .map(|write| (ConfigKind::Daily, write % DAILY_CONFIGS));
@@ -204,7 +204,7 @@ impl YearSimulation {
 
     /// Waits up to `timeout` until the data directory is within budget. The wait is shorter if the previous
     /// day stayed over budget.
-    async fn measure(&mut self, has_started: bool, timeout: Duration) -> anyhow::Result<()> {
+    async fn measure_usage(&mut self, has_started: bool, timeout: Duration) -> anyhow::Result<()> {
         let (started, day) = (Instant::now(), self.day);
         let timeout = if self.disk.is_exceeded() {
             DAY_DURATION
@@ -254,7 +254,7 @@ impl YearSimulation {
                         Some(text) => client.publish(&key, &text).await,
                         None => client.remove(&key).await,
                     };
-                    anyhow::ensure!(outcome.is_done(), "failed to change {key}: {outcome:?}");
+                    anyhow::ensure!(outcome.is_success(), "failed to change {key}: {outcome:?}");
                 }
                 Ok(())
             });
@@ -294,21 +294,21 @@ impl YearSimulation {
 
     /// Records a change, and returns the new content.
     fn record_change(&mut self, config: ConfigId, version: Option<u32>) -> Option<String> {
-        let text = self.content(config, version);
+        let text = self.config_content(config, version);
         self.versions.insert(config, version);
         self.budget
             .record_change(self.day, &key(config), text.as_ref().map_or(0, String::len));
         text
     }
 
-    fn content(&self, (kind, number): ConfigId, version: Option<u32>) -> Option<String> {
+    fn config_content(&self, (kind, number): ConfigId, version: Option<u32>) -> Option<String> {
         let mut bytes = Vec::new();
         self.contents[kind as usize].write(number, version?, &mut bytes);
         Some(String::from_utf8_lossy(&bytes).into_owned())
     }
 
     /// Returns how many full days the timestamp of the newest audit row is ahead of real time.
-    async fn clock_lead_days(&self) -> anyhow::Result<u64> {
+    async fn days_ahead_of_real_time(&self) -> anyhow::Result<u64> {
         let mut client = self.node.client(START_TIMEOUT);
         let response = client
             .call("GET", "/nacos/v3/console/rnacos/audit?pageSize=1")
@@ -329,14 +329,14 @@ impl YearSimulation {
         let mut client = self.node.client(START_TIMEOUT);
         for (config, version) in &self.versions {
             let key = key(*config);
-            if client.get(&key, false).await != Outcome::Done(self.content(*config, *version)) {
+            if client.get(&key, false).await != Outcome::Done(self.config_content(*config, *version)) {
                 report.add_violation(format!("{key} does not have the content that was last written"));
             }
             let recent = self
                 .budget
                 .change_count_since_day(&key, self.day.saturating_sub(29));
             if recent > 0 {
-                match client.write_count(&key).await {
+                match client.history_count(&key).await {
                     Outcome::Done(count) if count >= recent => {}
                     other => report.add_violation(format!(
                         "{key} had {recent} changes this month; its history: {other:?}"

@@ -40,10 +40,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     let mut client = cluster.nodes[0].client(Duration::from_secs(10));
     let mut written = 0;
     for number in 0..WRITES_AFTER_COPY {
-        written += usize::from(client.publish(&key(number), "kept").await.is_done());
+        written += usize::from(client.publish(&data_id(number), "kept").await.is_success());
     }
     report.add_measurement("writes acknowledged after the data directory was copied", written);
-    report.require(written == WRITES_AFTER_COPY, || {
+    report.mark_inconclusive_unless(written == WRITES_AFTER_COPY, || {
         format!("only {written} of {WRITES_AFTER_COPY} writes were acknowledged")
     });
     log_progress("stopping node 1; restoring node 2 from the copy");
@@ -86,7 +86,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     }
 }
 
-fn key(number: usize) -> String {
+fn data_id(number: usize) -> String {
     format!("later-{number}")
 }
 
@@ -100,7 +100,7 @@ async fn count_missing_writes(cluster: &Cluster) -> Option<usize> {
     for node in &cluster.nodes {
         let mut client = node.client(Duration::from_secs(5));
         for number in 0..WRITES_AFTER_COPY {
-            match client.get(&key(number), false).await {
+            match client.get(&data_id(number), false).await {
                 Outcome::Done(found) => missing += usize::from(found.as_deref() != Some("kept")),
                 Outcome::Refused(_) | Outcome::Unknown(_) => return None,
             }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
 use crate::node::Node;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Largest number of nodes, and the number that remains at the end.
 const NODES_MAX: usize = 5;
@@ -28,7 +28,7 @@ const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Scales the cluster up and down, restarts it, and replaces a lost disk, all under write load.
 pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
-    let specs = Cluster::specs(server, NODES_MAX, scratch.path())?;
+    let specs = Cluster::node_specs(server, NODES_MAX, scratch.path())?;
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
     };
@@ -51,10 +51,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64)
         report.add_violation(format!("at the end: {error:#}"));
     }
     let status = run_cluster_command(server, &cluster.nodes[0], &["status"]).await?;
-    report.require(status.status.code() == Some(0), || {
+    report.mark_inconclusive_unless(status.status.code() == Some(0), || {
         format!("`rnacos cluster status` at the end: {}", output_text(&status))
     });
-    ledger.check(&addresses, &mut report).await;
+    ledger.verify_on_nodes(&addresses, &mut report).await;
     Ok(report)
 }
 
@@ -66,7 +66,7 @@ async fn start(node: &mut Node) -> anyhow::Result<()> {
 
 /// Scales the cluster from five to three nodes. The two removed nodes must log their removal and exit.
 async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
-    let mut removals = Durations::default();
+    let mut removals = DurationSamples::default();
     while cluster.nodes.len() > FINAL_NODES {
         let id = cluster.nodes.len();
         let started = Instant::now();
@@ -79,7 +79,7 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
         );
         let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
-        report.require(
+        report.mark_inconclusive_unless(
             ended.code == Some(1) && ended.output.contains("was removed from the cluster"),
             || {
                 format!(
@@ -96,19 +96,19 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
 
 /// Performs a rolling restart with SIGTERM, restarting each node after the previous one responds.
 async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
-    let mut stops = Durations::default();
+    let mut stops = DurationSamples::default();
     for place in 0..cluster.nodes.len() {
         let node = &mut cluster.nodes[place];
         let started = Instant::now();
         let status = node.terminate(REMOVAL_TIMEOUT).await?;
         stops.add(started.elapsed());
-        report.require(status.is_some_and(|status| status.success()), || {
+        report.mark_inconclusive_unless(status.is_some_and(|status| status.success()), || {
             format!("node {} after SIGTERM: {status:?}", place + 1)
         });
         start(node).await?;
     }
     report.add_measurement("time from SIGTERM to exit", &stops);
-    report.require(stops.max() < SHUTDOWN_TIMEOUT, || {
+    report.mark_inconclusive_unless(stops.max() < SHUTDOWN_TIMEOUT, || {
         format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });
     log_progress("completed a rolling restart");
@@ -123,7 +123,7 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
     std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
     cluster.nodes[place].start()?;
     let rejected = wait_for_exit(&mut cluster.nodes[place]).await?;
-    report.require(
+    report.mark_inconclusive_unless(
         rejected.output.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(

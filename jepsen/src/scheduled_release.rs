@@ -33,7 +33,7 @@ const SCHEDULED_CONTENT: &str = "after";
 
 /// Parameters of the scheduled release failover scenario.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct ScheduledReleasePlan {
     /// Number of times to kill the leader.
     pub count: usize,
     /// Maximum clock skew between the nodes.
@@ -45,10 +45,10 @@ pub struct Plan {
 }
 
 /// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("given-time");
     report.add_measurement("seed", plan.seed);
-    let mut specs = Cluster::specs(server, 3, scratch.path())?;
+    let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
         // Proposals are part of the console API.
@@ -97,13 +97,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
                 round_data_id(round),
                 Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())),
             );
-            let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
+            let (text, times) = (client.get(&key, true).await, client.history_count(&key).await);
             if text != wanted || times != Outcome::Done(2) {
                 report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));
             }
         }
     }
-    report.require(killed == plan.count, || {
+    report.mark_inconclusive_unless(killed == plan.count, || {
         format!("only {killed} of {} kills", plan.count)
     });
     if plan.clocks.is_zero() {
@@ -122,7 +122,7 @@ async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Re
     }
     report.add_measurement("scheduled changes published by the next leader", by_next);
     let least = moments.len() / 10;
-    report.require((least..=moments.len() - least).contains(&by_next), || {
+    report.mark_inconclusive_unless((least..=moments.len() - least).contains(&by_next), || {
         "the kills were nearly all before, or nearly all after, the scheduled publish".to_owned()
     });
     Ok(())
@@ -153,7 +153,7 @@ async fn kill_at_scheduled_time(
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
     let published = client.publish(&key, INITIAL_CONTENT).await;
     anyhow::ensure!(
-        published.is_done(),
+        published.is_success(),
         "failed to publish the initial content: {published:?}"
     );
     let (now, moment) = (SystemTime::now(), Instant::now() + SCHEDULE_DELAY);
@@ -164,7 +164,7 @@ async fn kill_at_scheduled_time(
         moment + Duration::from_millis(around_ms) - Duration::from_millis(KILL_JITTER_MS),
     )
     .await;
-    cluster.nodes[leader].kill_now()?;
+    cluster.nodes[leader].send_sigkill()?;
     let killed = Instant::now();
     let survivor = (leader + 1) % cluster.nodes.len();
     let timeout = HEAL_TIMEOUT + offsets.iter().copied().max().unwrap_or_default();

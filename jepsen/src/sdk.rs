@@ -20,7 +20,7 @@ const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A notification of a listener or a subscriber.
 #[derive(Clone, Debug)]
-pub struct Event {
+pub struct SdkNotification {
     /// When the notification arrived.
     pub at: Instant,
     /// Name of the listener.
@@ -38,14 +38,14 @@ pub struct SdkProcess {
     pub name: &'static str,
     child: Child,
     input: Mutex<ChildStdin>,
-    inbox: Arc<Mutex<Inbox>>,
+    inbox: Arc<Mutex<ReceivedSdkOutput>>,
 }
 
 #[derive(Debug, Default)]
-struct Inbox {
+struct ReceivedSdkOutput {
     last_id: u64,
     pending: HashMap<u64, oneshot::Sender<Value>>,
-    events: Vec<Event>,
+    events: Vec<SdkNotification>,
 }
 
 impl SdkProcess {
@@ -56,7 +56,7 @@ impl SdkProcess {
             .canonicalize()
             .with_context(|| format!("build the SDK first: tests/suites/sdk/run --prepare --only {name}"))?;
         std::fs::create_dir_all(home)?;
-        let mut child = command(name, &directory)?
+        let mut child = launch_command(name, &directory)?
             .current_dir(home)
             .env("HOME", home)
             .stdin(Stdio::piped())
@@ -116,7 +116,7 @@ impl SdkProcess {
     }
 
     /// All notifications so far, oldest first.
-    pub fn events(&self) -> Vec<Event> {
+    pub fn events(&self) -> Vec<SdkNotification> {
         lock(&self.inbox).events.clone()
     }
 }
@@ -128,7 +128,7 @@ impl Drop for SdkProcess {
     }
 }
 
-fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
+fn launch_command(name: &str, directory: &Path) -> anyhow::Result<Command> {
     Ok(match name {
         "go" => Command::new(directory.join("client")),
         "python3" => {
@@ -152,12 +152,12 @@ fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
 }
 
 /// Reads until the program exits. Lines that are not JSON are output of the SDK itself.
-fn read_sdk_output(output: ChildStdout, inbox: &Mutex<Inbox>) {
+fn read_sdk_output(output: ChildStdout, inbox: &Mutex<ReceivedSdkOutput>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
     for line in lines.filter_map(|line| serde_json::from_str::<Value>(&line).ok()) {
         let mut inbox = lock(inbox);
         if let Some(listener) = line["listener"].as_str() {
-            inbox.events.push(Event {
+            inbox.events.push(SdkNotification {
                 at: Instant::now(),
                 listener: listener.to_owned(),
                 content: line["content"].as_str().map(str::to_owned),

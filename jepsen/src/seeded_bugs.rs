@@ -19,7 +19,7 @@ use crate::verdict::{Report, Verdict, log_progress};
 
 /// A bug, its effect, and the faults that reveal it.
 #[derive(Debug, Clone, Copy)]
-pub struct Bug {
+pub struct InjectedBug {
     /// Value of `SEEDED_BUG`.
     pub name: &'static str,
     /// Description of the wrong behaviour.
@@ -40,56 +40,56 @@ pub enum DetectingScenario {
 }
 
 /// The injected bugs of `crates/domain/src/seeded.rs` that these scenarios must detect. Other tests cover the rest.
-pub const BUGS: [Bug; 9] = [
-    Bug {
+pub const BUGS: [InjectedBug; 9] = [
+    InjectedBug {
         name: "stale-read",
         description: "a node serves linearizable reads from local state, without contacting the leader",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
-    Bug {
+    InjectedBug {
         name: "lost-ack",
         description: "a leader acknowledges entries that are appended but not committed",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
-    Bug {
+    InjectedBug {
         name: "double-apply",
         description: "a retried operation is applied twice",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition],
     },
-    Bug {
+    InjectedBug {
         name: "unsynced-ack",
         description: "followers and the leader treat log entries as durable before fsync",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill, FaultGroup::Power],
     },
-    Bug {
+    InjectedBug {
         name: "applied-apart",
         description: "a node stores a different publish time than the other nodes: only the state digests reveal it",
         scenario: DetectingScenario::Chaos,
         faults: &[FaultGroup::Kill],
     },
-    Bug {
+    InjectedBug {
         name: "no-grace",
         description: "the instances of a failed node are dropped immediately",
         scenario: DetectingScenario::Naming,
         faults: &[FaultGroup::Kill],
     },
-    Bug {
+    InjectedBug {
         name: "empty-at-once",
         description: "a starting node serves instance lists before it has loaded any instances",
         scenario: DetectingScenario::Naming,
         faults: &[FaultGroup::Kill],
     },
-    Bug {
+    InjectedBug {
         name: "not-deregistered",
         description: "deregistration reports success but does nothing",
         scenario: DetectingScenario::Naming,
         faults: &[],
     },
-    Bug {
+    InjectedBug {
         name: "never-told",
         description: "subscribers are not notified of changes",
         scenario: DetectingScenario::Naming,
@@ -102,7 +102,7 @@ const SEEDED_BUGS_BANNER: &str = "built with seeded bugs";
 
 /// Parameters of the search for injected bugs.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct BugDetectionPlan {
     /// Bugs to look for; all if empty.
     pub only: Vec<String>,
     /// Seed of the first run. Each additional run uses the next number.
@@ -116,11 +116,11 @@ pub struct Plan {
 }
 
 /// Enables each injected bug in turn, and checks that its scenario detects it.
-pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &BugDetectionPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
     report.add_measurement("first seed", plan.first_seed);
-    require_seeded_build(server, scratch).await?;
-    let wanted = |bug: &&Bug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);
+    require_bug_injection_build(server, scratch).await?;
+    let wanted = |bug: &&InjectedBug| plan.only.is_empty() || plan.only.iter().any(|only| only == bug.name);
     for bug in BUGS.iter().filter(wanted) {
         detect_bug(bug, server, scratch, output, plan, &mut report).await?;
     }
@@ -128,11 +128,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &Plan
 }
 
 async fn detect_bug(
-    bug: &Bug,
+    bug: &InjectedBug,
     server: &Path,
     scratch: &ScratchDir,
     output: &Path,
-    plan: &Plan,
+    plan: &BugDetectionPlan,
     report: &mut Report,
 ) -> anyhow::Result<()> {
     for run in 1..=plan.runs {
@@ -176,16 +176,16 @@ async fn detect_bug(
 
 /// Performs one run against a server with the bug.
 async fn run_once(
-    bug: &Bug,
+    bug: &InjectedBug,
     server: &Path,
     directory: &Path,
     output: &Path,
-    plan: &Plan,
+    plan: &BugDetectionPlan,
     seed: u64,
 ) -> anyhow::Result<Report> {
     let environment = vec![("SEEDED_BUG".to_owned(), bug.name.to_owned())];
     if bug.scenario == DetectingScenario::Naming {
-        let one = naming::Plan {
+        let one = naming::NamingTestPlan {
             seed,
             duration: plan.duration,
             nodes: 3,
@@ -198,7 +198,7 @@ async fn run_once(
         };
         return naming::run(server, directory, output, &one).await;
     }
-    let one = chaos::Plan {
+    let one = chaos::ChaosPlan {
         seed,
         duration: plan.duration,
         nodes: 3,
@@ -215,8 +215,8 @@ async fn run_once(
 
 /// Checks that the server was built with injected bugs. An ordinary server would pass every run, which would prove
 /// nothing.
-async fn require_seeded_build(server: &Path, scratch: &ScratchDir) -> anyhow::Result<()> {
-    let specs = Cluster::specs(server, 1, &scratch.path().join("confession"))?;
+async fn require_bug_injection_build(server: &Path, scratch: &ScratchDir) -> anyhow::Result<()> {
+    let specs = Cluster::node_specs(server, 1, &scratch.path().join("confession"))?;
     for spec in specs {
         let mut node = Node::new(spec);
         node.start()?;

@@ -51,7 +51,7 @@ pub async fn run(
         }
         nodes[0].spec.data = volume.path().join("db");
         nodes[1].spec.join = Some(nodes[0].spec.advertised.clone());
-        let filled = fill_and_empty(&mut nodes, &volume, rounds).await;
+        let filled = fill_and_empty_volume(&mut nodes, &volume, rounds).await;
         // The processes must exit first, since a volume in use cannot be unmounted.
         for node in &mut nodes {
             node.kill()?;
@@ -71,7 +71,7 @@ pub async fn run(
     Ok(report)
 }
 
-async fn fill_and_empty(
+async fn fill_and_empty_volume(
     nodes: &mut [Node],
     volume: &SmallVolume,
     rounds: usize,
@@ -81,7 +81,7 @@ async fn fill_and_empty(
     nodes[0].wait_until_writable(START_TIMEOUT).await?;
     for round in 1..=rounds {
         let mut client = nodes[0].client(REQUEST_TIMEOUT);
-        let count = fill(&mut client, round).await?;
+        let count = fill_volume(&mut client, round).await?;
         anyhow::ensure!(count > 0, "round {round}: no config could be written");
         log_progress(format!(
             "round {round} of {rounds}: wrote {count} configs, {} MiB free",
@@ -103,7 +103,7 @@ async fn fill_and_empty(
         for number in 0..count {
             let removed = client.remove(&data_id(number)).await;
             anyhow::ensure!(
-                removed.is_done(),
+                removed.is_success(),
                 "round {round}, delete {number} of {count}: {removed:?}"
             );
         }
@@ -139,15 +139,15 @@ fn data_id(number: usize) -> String {
     format!("small.{number}")
 }
 
-fn content(round: usize, number: usize) -> String {
+fn config_content(round: usize, number: usize) -> String {
     format!("{round}.{number}.{}", "y".repeat(CONTENT_BYTES))
 }
 
 /// Writes until a write is rejected because the volume is full. Returns the number of acknowledged writes.
-async fn fill(client: &mut Client, round: usize) -> anyhow::Result<usize> {
+async fn fill_volume(client: &mut Client, round: usize) -> anyhow::Result<usize> {
     let mut number = 0;
     loop {
-        match client.publish(&data_id(number), &content(round, number)).await {
+        match client.publish(&data_id(number), &config_content(round, number)).await {
             Outcome::Done(()) => number += 1,
             Outcome::Refused(reason) if reason.contains("disk") => return Ok(number),
             other => anyhow::bail!("round {round}, write {number}: {other:?}"),
@@ -161,10 +161,10 @@ async fn check_written_configs(client: &mut Client, round: usize, count: usize) 
     for number in (0..count).step_by(count.div_ceil(20)).chain([count - 1]) {
         loop {
             let read = client.get(&data_id(number), true).await;
-            if read == Outcome::Done(Some(content(round, number))) {
+            if read == Outcome::Done(Some(config_content(round, number))) {
                 break;
             }
-            let is_starting = !read.is_done() && started.elapsed() < START_TIMEOUT;
+            let is_starting = !read.is_success() && started.elapsed() < START_TIMEOUT;
             anyhow::ensure!(
                 is_starting,
                 "round {round}: config {number} does not match what was written: {}",
@@ -196,7 +196,7 @@ async fn wait_until_writable(client: &mut Client, round: usize) -> anyhow::Resul
     let started = Instant::now();
     loop {
         let written = client.publish("small.again", "1").await;
-        if written.is_done() {
+        if written.is_success() {
             return Ok(());
         }
         anyhow::ensure!(

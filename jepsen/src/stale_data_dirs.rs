@@ -33,7 +33,7 @@ const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 /// Runs each scenario with an outdated, foreign or duplicated data directory.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
-    let specs = Cluster::specs(server, 3, scratch.path())?;
+    let specs = Cluster::node_specs(server, 3, scratch.path())?;
     let mut stranger = foreign_cluster_node(server, &specs, scratch.path()).await?;
     let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
@@ -55,7 +55,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         let watch = WriteLatencyMonitor::start(&ledger, &survivor);
         cluster.nodes[place].start()?;
         let reported = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
-        report.require(reported, || {
+        report.mark_inconclusive_unless(reported, || {
             format!(
                 "old node {} was not notified that it no longer belongs to the cluster",
                 place + 1
@@ -69,7 +69,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     let watch = WriteLatencyMonitor::start(&ledger, &survivor);
     stranger.start()?;
     let reported = wait_for_log(&mut stranger, "belongs to cluster").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "the node from another cluster was not notified of the cluster mismatch".to_owned()
     });
     watch
@@ -90,9 +90,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("at the end: {error:#}"));
     }
-    let writes = ledger.count(WriteOutcome::Done);
-    report.require(writes > 100, || format!("only {writes} writes were acknowledged"));
-    ledger.check(&cluster.addresses(), &mut report).await;
+    let writes = ledger.count_with_outcome(WriteOutcome::Done);
+    report.mark_inconclusive_unless(writes > 100, || format!("only {writes} writes were acknowledged"));
+    ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
     Ok(report)
 }
 
@@ -159,7 +159,7 @@ async fn restore_old_copy(
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
     let reported = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });
     cluster.nodes[0].start()?;
@@ -188,7 +188,7 @@ async fn run_duplicate_node(
     let watch = WriteLatencyMonitor::start(ledger, &cluster.addresses());
     copy.start()?;
     let reported = wait_for_log(&mut copy, "another process is running as node 3").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch
@@ -212,10 +212,10 @@ impl WriteLatencyMonitor {
         let gap = Arc::new(std::sync::Mutex::new(Duration::ZERO));
         let (counted, longest) = (Arc::clone(ledger), Arc::clone(&gap));
         let slowest = tokio::spawn(async move {
-            let (mut count, mut since) = (counted.count(WriteOutcome::Done), Instant::now());
+            let (mut count, mut since) = (counted.count_with_outcome(WriteOutcome::Done), Instant::now());
             loop {
                 sleep(POLL_INTERVAL).await;
-                let now = counted.count(WriteOutcome::Done);
+                let now = counted.count_with_outcome(WriteOutcome::Done);
                 if let Ok(mut longest) = longest.lock() {
                     *longest = since.elapsed().max(*longest);
                 }

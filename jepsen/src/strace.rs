@@ -55,7 +55,7 @@ pub fn tracing_wrapper(calls: &str, arguments: usize, output: &Path) -> Vec<OsSt
 ///
 /// strace runs detached (`-D`) instead of as the server's parent, so the process that exits is the server itself.
 #[must_use]
-pub fn detached_wrapper(options: &[&str], output: &Path) -> Vec<OsString> {
+pub fn detached_strace_command(options: &[&str], output: &Path) -> Vec<OsString> {
     let always = [
         "strace",
         "-D",
@@ -94,12 +94,12 @@ pub fn fault_injection_wrapper(
     if let Some(path) = &path {
         options.extend(["-P", path.trim_end_matches('/')]);
     }
-    detached_wrapper(&options, output)
+    detached_strace_command(&options, output)
 }
 
 /// Returns true if this output of [`fault_injection_wrapper`] shows that an error was injected.
 #[must_use]
-pub fn was_injected(text: &str) -> bool {
+pub fn was_error_injected(text: &str) -> bool {
     text.contains("(INJECTED)")
 }
 

@@ -5,7 +5,7 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use anyhow::Context as _;
 use loadtest::process::ScratchDir;
-use loadtest::run::{Plan, VerificationLevel, Workload};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 use tokio::time::sleep;
 
 use crate::api::{Client, Outcome};
@@ -36,7 +36,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
         .await
         .context("failed to trace single writes")?;
     for nodes in [1, 3] {
-        count_writes_per_sync(server, scratch, nodes, &mut report)
+        count_writes_per_fsync(server, scratch, nodes, &mut report)
             .await
             .with_context(|| format!("failed to count fsyncs (nodes: {nodes})"))?;
     }
@@ -50,7 +50,7 @@ async fn start_traced_cluster(
     nodes: usize,
     calls: &str,
 ) -> anyhow::Result<(Cluster, Vec<PathBuf>)> {
-    let mut specs = Cluster::specs(server, nodes, directory)?;
+    let mut specs = Cluster::node_specs(server, nodes, directory)?;
     let mut files = Vec::new();
     for spec in &mut specs {
         let file = spec.directory.join("calls.strace");
@@ -69,16 +69,16 @@ fn unix_time_secs() -> f64 {
 
 /// Counts the log fsyncs that completed within a period, excluding fsyncs of the state and of the file that records the
 /// fsync position.
-fn count_log_syncs(calls: &[Syscall], from: f64, to: f64) -> usize {
+fn count_log_fsyncs(calls: &[Syscall], from: f64, to: f64) -> usize {
     let within = |call: &&Syscall| call.entered >= from && call.returned <= to;
-    calls.iter().filter(is_log_sync).filter(within).count()
+    calls.iter().filter(is_log_fsync).filter(within).count()
 }
 
-fn is_log_sync(call: &&Syscall) -> bool {
+fn is_log_fsync(call: &&Syscall) -> bool {
     matches!(call.name.as_str(), "fdatasync" | "fsync") && call.succeeded && call.arguments.contains("/wal/")
 }
 
-fn is_response(call: &&Syscall) -> bool {
+fn is_http_response_write(call: &&Syscall) -> bool {
     call.arguments.contains("HTTP/1.1 200")
 }
 
@@ -102,14 +102,14 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
     drop(cluster);
     let calls: Vec<Vec<Syscall>> = files
         .iter()
-        .map(|file| read_calls(file))
+        .map(|file| read_traced_syscalls(file))
         .collect::<Result<_, _>>()?;
     let mut on_majority = 0;
     let mut fewest = usize::MAX;
     for (node, sent, received) in &writes {
         let response = calls[*node]
             .iter()
-            .filter(is_response)
+            .filter(is_http_response_write)
             .find(|call| call.entered >= *sent && call.entered <= *received);
         let Some(response) = response else {
             report.mark_inconclusive(format!(
@@ -120,7 +120,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         };
         let synced = calls
             .iter()
-            .filter(|calls| count_log_syncs(calls, *sent, response.entered) > 0)
+            .filter(|calls| count_log_fsyncs(calls, *sent, response.entered) > 0)
             .count();
         fewest = fewest.min(synced);
         if synced * 2 > calls.len() {
@@ -136,7 +136,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
         "writes acknowledged after an fsync on a majority of nodes",
         format!("{on_majority} of {}", writes.len()),
     );
-    report.require(writes.len() == TRACED_WRITES, || {
+    report.mark_inconclusive_unless(writes.len() == TRACED_WRITES, || {
         format!(
             "only {} of {TRACED_WRITES} writes were acknowledged",
             writes.len()
@@ -149,7 +149,7 @@ async fn trace_writes(server: &Path, scratch: &ScratchDir, report: &mut Report) 
     Ok(())
 }
 
-async fn count_writes_per_sync(
+async fn count_writes_per_fsync(
     server: &Path,
     scratch: &ScratchDir,
     nodes: usize,
@@ -165,10 +165,10 @@ async fn count_writes_per_sync(
         runs.push((clients, figures, from, unix_time_secs()));
     }
     drop(cluster);
-    let calls = read_calls(&files[leader])?;
+    let calls = read_traced_syscalls(&files[leader])?;
     for (clients, figures, from, to) in runs {
-        let syncs = count_log_syncs(&calls, from, to);
-        report.require(figures.operations > 0 && syncs > 0, || {
+        let syncs = count_log_fsyncs(&calls, from, to);
+        report.mark_inconclusive_unless(figures.operations > 0 && syncs > 0, || {
             format!(
                 "{clients} clients: {} writes, {syncs} fsyncs in the strace output",
                 figures.operations
@@ -191,8 +191,8 @@ async fn count_writes_per_sync(
     Ok(())
 }
 
-fn load_plan(cluster: &Cluster, clients: usize) -> Plan {
-    Plan {
+fn load_plan(cluster: &Cluster, clients: usize) -> LoadPlan {
+    LoadPlan {
         name: "syncs".to_owned(),
         addresses: cluster.addresses().iter().map(ToString::to_string).collect(),
         workload: Workload::Write,
@@ -209,7 +209,7 @@ fn load_plan(cluster: &Cluster, clients: usize) -> Plan {
     }
 }
 
-fn read_calls(file: &Path) -> anyhow::Result<Vec<Syscall>> {
+fn read_traced_syscalls(file: &Path) -> anyhow::Result<Vec<Syscall>> {
     let bytes = std::fs::read(file).with_context(|| format!("failed to read {}", file.display()))?;
     Ok(strace::parse(&String::from_utf8_lossy(&bytes)))
 }

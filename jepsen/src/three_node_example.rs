@@ -49,7 +49,7 @@ pub async fn run(server: &std::path::Path, scratch: &ScratchDir, own_ports: bool
         }
     }
     report.add_measurement("correct reads, out of 9", responses);
-    report.require(responses > 0, || {
+    report.mark_inconclusive_unless(responses > 0, || {
         "no read returned the correct content".to_owned()
     });
     Ok(report)
@@ -62,7 +62,7 @@ pub(crate) async fn start_example_cluster(
     own_ports: bool,
     report: &mut Report,
 ) -> anyhow::Result<Cluster> {
-    let mut specs = Cluster::specs(server, PORTS.len(), scratch.path())?;
+    let mut specs = Cluster::node_specs(server, PORTS.len(), scratch.path())?;
     if own_ports {
         use_example_ports(&mut specs);
     }

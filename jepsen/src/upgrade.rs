@@ -21,7 +21,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
 use crate::node::{Node, POLL_INTERVAL};
 use crate::subscribers::Subscribers;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Time within which a request must succeed if it is retried on the next node after each failure.
 pub const RETRY_WINDOW: Duration = Duration::from_millis(2_500);
@@ -45,7 +45,7 @@ const PINNED_FEATURE_LEVEL: (&str, &str) = ("RNACOS_FEATURE_LEVEL_MAX", "1");
 
 /// Parameters of the rolling upgrade scenario.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct UpgradePlan {
     /// Path to the server binary of the older version.
     pub from: PathBuf,
     /// Number of clients that write continuously and do not retry failed writes.
@@ -61,7 +61,7 @@ pub struct Plan {
 }
 
 /// Replaces every node three times: with the new version, with the old one, and with the new one again.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("upgrade");
     let mut cluster = Cluster::start_on_loopback(&plan.from, NODES, scratch.path()).await?;
     let addresses = cluster.addresses();
@@ -69,7 +69,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let load = Writers::start(&ledger, &addresses, plan.writers, plan.rate);
     let users = RetryingClients::start(&addresses, plan.timeout_multiplier);
     let subscribers = Subscribers::start(&addresses, plan.clients).await?;
-    let mut replacements = Durations::default();
+    let mut replacements = DurationSamples::default();
     let ways = [
         (
             "upgraded with a pinned feature level",
@@ -92,7 +92,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
                 "node {}: {name} after {} ms, {} writes acknowledged so far",
                 node.spec.id,
                 started.elapsed().as_millis(),
-                ledger.count(WriteOutcome::Done)
+                ledger.count_with_outcome(WriteOutcome::Done)
             ));
         }
     }
@@ -104,10 +104,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         report.add_violation(format!("at the end: {error:#}"));
     }
     report.add_measurement("time to replace a node's binary", &replacements);
-    report.require(ledger.count(WriteOutcome::Done) >= replacements.count(), || {
+    report.mark_inconclusive_unless(ledger.count_with_outcome(WriteOutcome::Done) >= replacements.count(), || {
         "fewer than one write per node replacement was acknowledged".to_owned()
     });
-    ledger.check(&addresses, &mut report).await;
+    ledger.verify_on_nodes(&addresses, &mut report).await;
     Ok(report)
 }
 
@@ -136,8 +136,8 @@ pub(crate) async fn replace_binary(
 /// Latencies and errors that clients observed during the upgrade.
 #[derive(Debug, Default)]
 struct ClientResults {
-    latencies: Durations,
-    notification_delays: Durations,
+    latencies: DurationSamples,
+    notification_delays: DurationSamples,
     errors: Vec<String>,
 }
 
@@ -169,7 +169,7 @@ impl RetryingClients {
         );
         let changes = Arc::<AcknowledgedChanges>::default();
         let changer = ConfigPublisher {
-            clients: clients(addresses, RETRY_WINDOW * timeout_multiplier),
+            clients: create_node_clients(addresses, RETRY_WINDOW * timeout_multiplier),
             timeout: RETRY_WINDOW * timeout_multiplier,
             results: Arc::clone(&results),
             changes: Arc::clone(&changes),
@@ -178,7 +178,7 @@ impl RetryingClients {
         let last_received: Vec<Arc<AtomicU64>> = addresses.iter().map(|_| Arc::default()).collect();
         let listeners = last_received.iter().enumerate().map(|(first, last_received)| {
             let listener = Listener {
-                clients: clients(addresses, POLL_HOLD_TIME + RETRY_WINDOW),
+                clients: create_node_clients(addresses, POLL_HOLD_TIME + RETRY_WINDOW),
                 node: first,
                 last_received: Arc::clone(last_received),
                 notification_timeout: NOTIFICATION_TIMEOUT * timeout_multiplier,
@@ -231,14 +231,14 @@ impl RetryingClients {
             .for_each(|what| report.add_violation(what));
         report.add_measurement("write and read latency, including retries", &notes.latencies);
         report.add_measurement("time from a config change until listeners are notified", &notes.notification_delays);
-        report.require(last > 0, || "no config change was acknowledged".to_owned());
-        report.require(notes.notification_delays.count() > 0, || {
+        report.mark_inconclusive_unless(last > 0, || "no config change was acknowledged".to_owned());
+        report.mark_inconclusive_unless(notes.notification_delays.count() > 0, || {
             "no listener was notified of a change".to_owned()
         });
     }
 }
 
-fn clients(addresses: &[SocketAddr], timeout: Duration) -> Vec<Client> {
+fn create_node_clients(addresses: &[SocketAddr], timeout: Duration) -> Vec<Client> {
     let client = |address: &SocketAddr| Client::new(*address, timeout);
     addresses.iter().map(client).collect()
 }

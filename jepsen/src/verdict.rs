@@ -77,7 +77,7 @@ impl Report {
     }
 
     /// Marks the run as inconclusive if the condition is false.
-    pub fn require(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
+    pub fn mark_inconclusive_unless(&mut self, holds: bool, otherwise: impl FnOnce() -> String) {
         if !holds {
             self.mark_inconclusive(otherwise());
         }
@@ -141,9 +141,9 @@ pub fn log_progress(line: impl fmt::Display) {
 
 /// A set of measured durations.
 #[derive(Debug, Clone, Default)]
-pub struct Durations(Vec<Duration>);
+pub struct DurationSamples(Vec<Duration>);
 
-impl Durations {
+impl DurationSamples {
     /// Adds a duration.
     pub fn add(&mut self, duration: Duration) {
         self.0.push(duration);
@@ -171,7 +171,7 @@ impl Durations {
     }
 }
 
-impl fmt::Display for Durations {
+impl fmt::Display for DurationSamples {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let ms = |duration: Duration| duration.as_millis();
         let (p50, p99, max) = (self.percentile(50), self.percentile(99), self.max());
@@ -194,9 +194,9 @@ mod tests {
     fn inconclusive_run_fails_and_violation_takes_precedence() {
         let mut report = Report::new("test");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Passed, 0));
-        report.require(true, || "not said".into());
+        report.mark_inconclusive_unless(true, || "not said".into());
         assert_eq!(report.verdict(), Verdict::Passed);
-        report.require(false, || "no leader was killed".into());
+        report.mark_inconclusive_unless(false, || "no leader was killed".into());
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Void, 2));
         report.add_violation("lost");
         assert_eq!((report.verdict(), report.exit_code()), (Verdict::Violated, 1));
@@ -204,7 +204,7 @@ mod tests {
 
     #[test]
     fn percentiles_use_nearest_rank() {
-        let mut durations = Durations::default();
+        let mut durations = DurationSamples::default();
         assert_eq!(durations.percentile(99), Duration::ZERO);
         for ms in (1..=50).rev() {
             durations.add(Duration::from_millis(ms));

@@ -81,7 +81,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     let (port, process) = (Arc::new(port), [std::process::id()]);
 
     let (empty_bytes, checks, mut clients) =
-        (procfs::anonymous_bytes(&process)?, Arc::default(), JoinSet::new());
+        (procfs::anonymous_rss_bytes(&process)?, Arc::default(), JoinSet::new());
     let started = Instant::now();
     for number in 0..count {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);
@@ -104,7 +104,7 @@ async fn measure(count: u32) -> anyhow::Result<()> {
         procfs::usage(&process)?.since(before).cpu,
         checks.load(Relaxed) - checks_before,
     );
-    let grown_bytes = procfs::anonymous_bytes(&process)?.saturating_sub(empty_bytes);
+    let grown_bytes = procfs::anonymous_rss_bytes(&process)?.saturating_sub(empty_bytes);
     writeln!(
         std::io::stdout(),
         "{count} connections in {:.1} s: {:.1} KiB each, {:.0} health checks per second, {:.1} µs of CPU each",

@@ -27,7 +27,7 @@ use tokio::net::{TcpListener, TcpStream};
 
 use crate::baseline_push::{self, PushStream, Services};
 use crate::baseline_server::{BaselineServer, INSTANCES};
-use crate::naming::{GROUP, PORT, REGISTER, ip};
+use crate::naming::{GROUP, PORT, REGISTER, instance_ip};
 
 /// Responses that are encoded once at startup and reused for every request.
 pub(crate) struct EncodedResponses {
@@ -84,8 +84,8 @@ impl EncodedResponses {
 /// The service that is returned for every query.
 fn fixed_service_info() -> ServiceInfo<'static> {
     let instance = |number| Instance {
-        instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@floor", ip(number)).into(),
-        ip: ip(number).to_string().into(),
+        instance_id: format!("{}#{PORT}#DEFAULT#{GROUP}@@floor", instance_ip(number)).into(),
+        ip: instance_ip(number).to_string().into(),
         port: PORT.into(),
         service_name: format!("{GROUP}@@floor").into(),
         ..Default::default()

@@ -29,7 +29,7 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::baseline_grpc::{self, EncodedResponses};
-use crate::naming::{INSTANCE_PATH, list_json};
+use crate::naming::{INSTANCE_PATH, instance_list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS_PATH;
 
@@ -88,7 +88,7 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
         .spawn(move || write_log(file, &queue, plan.syncs, &counter))?;
     let floor = Arc::new(BaselineServer {
         content: Bytes::from(vec![b'x'; plan.content_bytes]),
-        list: Bytes::from(list_json("floor", 0..INSTANCES)),
+        list: Bytes::from(instance_list_json("floor", 0..INSTANCES)),
         log,
         syncs,
     });

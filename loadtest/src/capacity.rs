@@ -20,7 +20,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::grpc::{
-    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
 use crate::naming::{GROUP, REGISTER, Registration};
 use crate::procfs::{self, Usage};
@@ -39,7 +39,7 @@ pub(crate) const BYTES_PER_WATCH: &str = "bytes per watch";
 /// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
-pub enum Case {
+pub enum CapacityCase {
     /// 18,000 clients listen to 467 configs each.
     Listeners,
     /// 18,000 clients subscribe to 100 services each.
@@ -77,24 +77,24 @@ pub struct CapacityPlan {
 #[derive(Debug, Clone, Serialize)]
 pub struct CapacityResults {
     /// The case that was run.
-    pub case: Case,
+    pub case: CapacityCase,
     /// Each result with its label.
     pub figures: Vec<(&'static str, f64)>,
 }
 
 /// Runs a case. Fails if the node returns a wrong response, or rejects a request in any case other than
-/// [`Case::Overflow`].
-pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResults> {
-    wait_until_open(&[plan.address]).await?;
-    let (before, started) = (plan.usage()?, tokio::time::Instant::now());
+/// [`CapacityCase::Overflow`].
+pub async fn run(case: CapacityCase, plan: &CapacityPlan) -> anyhow::Result<CapacityResults> {
+    wait_for_grpc_ports(&[plan.address]).await?;
+    let (before, started) = (plan.server_usage()?, tokio::time::Instant::now());
     let mut figures = match case {
-        Case::Listeners | Case::Subscriptions => memory_per_item::measure_watches(plan, case).await?,
-        Case::Instances => memory_per_item::measure_instances(plan).await?,
-        Case::Wide => large_payloads::measure_large_list(plan).await?,
-        Case::Config => large_payloads::measure_large_config(plan).await?,
-        Case::Overflow => overflow::run(plan).await?,
+        CapacityCase::Listeners | CapacityCase::Subscriptions => memory_per_item::measure_watch_memory(plan, case).await?,
+        CapacityCase::Instances => memory_per_item::measure_instance_memory(plan).await?,
+        CapacityCase::Wide => large_payloads::measure_large_list(plan).await?,
+        CapacityCase::Config => large_payloads::measure_large_config(plan).await?,
+        CapacityCase::Overflow => overflow::run(plan).await?,
     };
-    let used = plan.usage()?.since(before);
+    let used = plan.server_usage()?.since(before);
     figures.extend([
         ("MiB at most", bytes_to_mib(used.rss_peak_bytes)),
         ("s of CPU", used.cpu.as_secs_f64()),
@@ -113,9 +113,9 @@ impl CapacityPlan {
 
     /// Returns the resource usage. Current memory excludes the pages of the executable, so that small differences can
     /// be measured.
-    fn usage(&self) -> anyhow::Result<Usage> {
+    fn server_usage(&self) -> anyhow::Result<Usage> {
         Ok(Usage {
-            rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has exited")?,
+            rss_bytes: procfs::anonymous_rss_bytes(&self.pids).context("the server has exited")?,
             ..procfs::usage(&self.pids)?
         })
     }

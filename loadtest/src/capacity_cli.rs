@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::capacity::{self, CapacityPlan, Case};
+use loadtest::capacity::{self, CapacityPlan, CapacityCase};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
@@ -26,7 +26,7 @@ pub(super) struct CapacityArguments {
         value_delimiter = ',',
         default_value = "listeners,subscriptions,instances,wide,config"
     )]
-    case: Vec<Case>,
+    case: Vec<CapacityCase>,
     /// Scale factors, where 1 is the test case's full size; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [0.1, 0.333, 1.0])]
     scale: Vec<f64>,
@@ -48,7 +48,7 @@ pub(super) struct CapacityArguments {
 }
 
 pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
-    let overflows = arguments.case.contains(&Case::Overflow);
+    let overflows = arguments.case.contains(&CapacityCase::Overflow);
     anyhow::ensure!(
         !overflows || arguments.memory.is_some(),
         "the case `overflow` needs --memory"
@@ -59,7 +59,7 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
         "--scale must be greater than 0 and at most 1"
     );
     for case in &arguments.case {
-        let scales = if *case == Case::Overflow {
+        let scales = if *case == CapacityCase::Overflow {
             &[1.0]
         } else {
             &*arguments.scale
@@ -71,7 +71,7 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_case(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
+async fn run_case(arguments: &CapacityArguments, case: CapacityCase, scale: f64) -> anyhow::Result<()> {
     let (scratch, port) = (
         ScratchDir::new(None, "loadtest-capacity")?,
         ports::free_port_pairs(1)?[0],

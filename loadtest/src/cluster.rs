@@ -16,8 +16,8 @@ use crate::peers::wait_until_serving;
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::procfs;
-use crate::relay::Relay;
-use crate::run::{Plan, VerificationLevel, Workload, run};
+use crate::relay::DelayProxy;
+use crate::run::{LoadPlan, VerificationLevel, Workload, run};
 
 /// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.
 const SATURATION_THRESHOLD: f64 = 0.9;
@@ -107,7 +107,7 @@ pub struct ClusterComparison {
 struct Servers {
     addresses: Vec<String>,
     children: Vec<Child>,
-    _relays: Vec<Relay>,
+    _relays: Vec<DelayProxy>,
     /// Must be declared after `children`: a cgroup can be removed only after its processes have exited.
     cpu_quotas: Vec<CpuQuota>,
 }
@@ -136,7 +136,7 @@ impl Servers {
             let grpc = http + GRPC_OFFSET;
             let mut test_server = grpc;
             if !plan.delay.is_zero() && nodes > 1 {
-                let relay = Relay::open(SocketAddr::from(([127, 0, 0, 1], grpc)), plan.delay).await?;
+                let relay = DelayProxy::open(SocketAddr::from(([127, 0, 0, 1], grpc)), plan.delay).await?;
                 test_server = relay.port;
                 servers._relays.push(relay);
             }
@@ -207,7 +207,7 @@ impl Servers {
         seed: u64,
     ) -> anyhow::Result<ClusterMeasurement> {
         let (before, started) = (self.read_counters().await?, Instant::now());
-        let figures = run(Plan {
+        let figures = run(LoadPlan {
             name: String::new(),
             addresses: self.addresses.clone(),
             workload: plan.workload,

@@ -17,7 +17,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use self::application::SimulatedApplications;
 use crate::content::SeededRng;
-use crate::grpc::wait_until_open;
+use crate::grpc::wait_for_grpc_ports;
 use crate::procfs::{self, Usage};
 use crate::results::Latency;
 use crate::run::resolve_addresses;
@@ -33,7 +33,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Parameters of the application simulation.
 #[derive(Debug, Clone)]
-pub struct WorkdayPlan {
+pub struct SimulationPlan {
     /// Name of the server under test.
     pub name: String,
     /// HTTP addresses of the nodes.
@@ -70,18 +70,18 @@ pub enum OptionalPhase {
 
 /// Results of the application simulation.
 #[derive(Debug, Clone, Serialize)]
-pub struct WorkdayResults {
+pub struct SimulationResults {
     /// Name of the server under test.
     pub name: String,
     /// Number of applications.
     pub applications: usize,
     /// The phases, in order.
-    pub phases: Vec<Phase>,
+    pub phases: Vec<PhaseResults>,
 }
 
 /// Results of a phase.
 #[derive(Debug, Clone, Serialize)]
-pub struct Phase {
+pub struct PhaseResults {
     /// Name of the load test phase: `arrive`, `idle`, `change` or `lose a node`.
     pub name: &'static str,
     /// Duration in seconds.
@@ -111,11 +111,11 @@ pub struct Phase {
 /// Runs all phases. `kill` kills the node at an index; without it, or with fewer than three nodes, no node is lost.
 /// A phase that does not converge ends the run, because later phases would measure its remaining work.
 pub async fn run(
-    plan: &WorkdayPlan,
+    plan: &SimulationPlan,
     kill: Option<impl FnOnce(usize) -> anyhow::Result<()>>,
-) -> anyhow::Result<WorkdayResults> {
+) -> anyhow::Result<SimulationResults> {
     let nodes = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&nodes).await?;
+    wait_for_grpc_ports(&nodes).await?;
     let company = Arc::new(SimulatedApplications::new(plan.applications, &nodes));
     let mut phases = Vec::new();
 
@@ -126,7 +126,7 @@ pub async fn run(
         running.spawn(application::run_application(Arc::clone(&company), number));
     }
     phases.push(measure.end(ARRIVE, wait_for_convergence(&company, plan.connect_timeout).await)?);
-    let should_run = |phase, earlier: &[Phase]| {
+    let should_run = |phase, earlier: &[PhaseResults]| {
         !plan.skipped.contains(&phase) && earlier.iter().all(|phase| phase.right_after_s.is_some())
     };
 
@@ -160,7 +160,7 @@ pub async fn run(
                 .is_some();
         phases.push(measure.end(NODE_LOSS, right_after.filter(|_| is_still_right))?);
     }
-    Ok(WorkdayResults {
+    Ok(SimulationResults {
         name: plan.name.clone(),
         applications: plan.applications,
         phases,
@@ -202,12 +202,12 @@ impl<'a> PhaseMeasurement<'a> {
         })
     }
 
-    fn end(self, name: &'static str, right_after: Option<Duration>) -> anyhow::Result<Phase> {
+    fn end(self, name: &'static str, right_after: Option<Duration>) -> anyhow::Result<PhaseResults> {
         let (used, tally) = (
             procfs::usage(self.pids)?.since(self.before),
             self.applications.take_stats(),
         );
-        Ok(Phase {
+        Ok(PhaseResults {
             name,
             seconds: self.started.elapsed().as_secs_f64(),
             right_after_s: right_after.map(|time| time.as_secs_f64()),
@@ -223,16 +223,16 @@ impl<'a> PhaseMeasurement<'a> {
     }
 }
 
-impl WorkdayResults {
+impl SimulationResults {
     /// Returns true if nothing was rejected, no list was incomplete, and all instance lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        let is_ok = |phase: &Phase| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
+        let is_ok = |phase: &PhaseResults| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
         self.phases.iter().all(is_ok)
     }
 }
 
-impl fmt::Display for WorkdayResults {
+impl fmt::Display for SimulationResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}, {} applications", self.name, self.applications)?;
         for phase in &self.phases {

@@ -13,10 +13,10 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::peers::{Peer, RunningServer};
+use crate::peers::{ServerSpec, RunningServer};
 use crate::process::ScratchDir;
 use crate::results::RunResults;
-use crate::run::{Plan, Workload, run};
+use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::{Summary, median};
 
 /// Settings of a server comparison, loaded from a JSON file.
@@ -45,7 +45,7 @@ pub struct Comparison {
     #[serde(default = "default_keys")]
     pub keys: u32,
     /// The servers to be compared. Ratios refer to the first one.
-    pub peers: Vec<Peer>,
+    pub peers: Vec<ServerSpec>,
 }
 
 fn default_rounds() -> usize {
@@ -75,12 +75,12 @@ pub struct Report {
     /// All runs in the order in which they took place.
     pub runs: Vec<RunResults>,
     /// One row for each combination of workload, number of connections and server.
-    pub rows: Vec<Row>,
+    pub rows: Vec<ComparisonRow>,
 }
 
 /// Median results of one server over all rounds.
 #[derive(Debug, Serialize)]
-pub struct Row {
+pub struct ComparisonRow {
     /// Name of the compared server.
     pub name: String,
     /// Name of the workload.
@@ -119,7 +119,7 @@ impl Comparison {
     }
 
     /// Keeps only the named servers, or all if `names` is empty. Fails if a name does not exist.
-    pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
+    pub fn retain_servers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(
                 self.peers.iter().any(|peer| peer.name == *name),
@@ -165,8 +165,8 @@ impl Comparison {
         workload: Workload,
         connections: usize,
         round: usize,
-    ) -> Plan {
-        Plan {
+    ) -> LoadPlan {
+        LoadPlan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
             workload,
@@ -183,7 +183,7 @@ impl Comparison {
         }
     }
 
-    fn build_rows(&self, runs: &[RunResults]) -> Vec<Row> {
+    fn build_rows(&self, runs: &[RunResults]) -> Vec<ComparisonRow> {
         let mut rows = Vec::new();
         let mut groups: BTreeMap<(&'static str, usize), BTreeMap<&str, Vec<&RunResults>>> = BTreeMap::new();
         for figures in runs {
@@ -204,8 +204,8 @@ impl Comparison {
                     .iter()
                     .zip(first.into_iter().flatten())
                     .map(|(mine, first)| cpu(mine) / cpu(first));
-                let ratios = Summary::of(ratios.filter(|ratio| ratio.is_finite()));
-                rows.push(Row {
+                let ratios = Summary::from_values(ratios.filter(|ratio| ratio.is_finite()));
+                rows.push(ComparisonRow {
                     name: peer.name.clone(),
                     work,
                     connections: *connections,

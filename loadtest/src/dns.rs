@@ -14,7 +14,7 @@ use hickory_proto::rr::{Name, RecordType};
 
 use crate::capacity::register;
 use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
-use crate::naming::{GROUP, ip};
+use crate::naming::{GROUP, instance_ip};
 use crate::procfs;
 
 /// Time after which a datagram counts as lost.
@@ -153,7 +153,7 @@ impl DnsLoadClient {
             Some(each) => {
                 let found: BTreeSet<_> = answer.answers.iter().map(|one| one.data.ip_addr()).collect();
                 let instances = service * each..(service + 1) * each;
-                let expected = instances.map(|number| Some(IpAddr::V4(ip(number as u32))));
+                let expected = instances.map(|number| Some(IpAddr::V4(instance_ip(number as u32))));
                 answer.response_code == ResponseCode::NoError && found.into_iter().eq(expected)
             }
         };

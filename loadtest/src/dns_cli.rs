@@ -68,7 +68,7 @@ struct MeasuredServer {
 pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
     let mut ports = ports::free_port_pairs(1 + 2 * arguments.services.len())?.into_iter();
     let mut port = || ports.next().context("a port");
-    let mut sides = vec![start_echo(port()?).await?];
+    let mut sides = vec![start_echo_server(port()?).await?];
     for services in &arguments.services {
         sides.push(start_node(&arguments, *services, port()?, port()?).await?);
     }
@@ -89,7 +89,7 @@ pub(super) async fn run(arguments: DnsArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn start_echo(port: u16) -> anyhow::Result<MeasuredServer> {
+async fn start_echo_server(port: u16) -> anyhow::Result<MeasuredServer> {
     let scratch = ScratchDir::new(None, "loadtest-echo")?;
     let program = Program {
         path: std::env::current_exe()?,
@@ -129,7 +129,7 @@ async fn start_node(
     wait_until_ready(&mut client).await?;
     let first = client.measure(services, 32)?;
     let title = format!("{services} services");
-    let first_us = cpu_us(&first, 0.0);
+    let first_us = cpu_us_per_query(&first, 0.0);
     print_line(&format!(
         "{title}: the first query for each service costs {first_us:.2} µs of CPU"
     ))?;
@@ -163,7 +163,7 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
             let turn = side.client.measure(arguments.questions, burst);
             let turn =
                 turn.with_context(|| format!("{}; server output:\n{}", side.title, side.server.output()))?;
-            costs_us[number].push(cpu_us(&turn, side.idle));
+            costs_us[number].push(cpu_us_per_query(&turn, side.idle));
             latencies_us[number].add(turn.latency_us)?;
         }
     }
@@ -184,7 +184,7 @@ fn compare(sides: &mut [MeasuredServer], arguments: &DnsArguments, burst: usize)
 }
 
 /// Returns the CPU time per query, excluding the server's idle usage.
-fn cpu_us(turn: &DnsMeasurement, idle: f64) -> f64 {
+fn cpu_us_per_query(turn: &DnsMeasurement, idle: f64) -> f64 {
     (turn.cpu.as_secs_f64() - idle * turn.elapsed.as_secs_f64()) * 1e6 / turn.queries as f64
 }
 

@@ -17,9 +17,9 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::grpc::{ClientOptions, PushHandler, SdkClient};
-use crate::idle_connections::open_many_with_options;
+use crate::idle_connections::open_connections_with_options;
 use crate::procfs;
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 
 pub mod config;
 
@@ -150,12 +150,12 @@ pub(crate) async fn measure<S: FanoutTarget>(
     mut subject: S,
 ) -> anyhow::Result<FanoutResults> {
     let board = Arc::new(PushTracker::new(subject.push_matcher(), plan.clients));
-    let before = rss(plan)?;
+    let before = server_rss_bytes(plan)?;
     let slots: Arc<Vec<LastNotification>> =
         Arc::new((0..plan.clients).map(|_| LastNotification::default()).collect());
     // Keep the clients until the end, since a closed connection receives no pushes.
     let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
-    let held = rss(plan)?;
+    let held = server_rss_bytes(plan)?;
     sleep(S::PAUSE).await;
 
     // The first change is not measured. It creates the config or instance, and fills caches.
@@ -197,7 +197,7 @@ pub(crate) async fn measure<S: FanoutTarget>(
     })
 }
 
-fn rss(plan: &FanoutPlan) -> anyhow::Result<u64> {
+fn server_rss_bytes(plan: &FanoutPlan) -> anyhow::Result<u64> {
     Ok(procfs::usage(&plan.pids)?.rss_bytes)
 }
 
@@ -216,7 +216,7 @@ async fn connect_clients<S: FanoutTarget>(
             }
         })
     };
-    let mut clients = open_many_with_options(S::CLIENT, plan.clients, http, &on_push).await?;
+    let mut clients = open_connections_with_options(S::CLIENT, plan.clients, http, &on_push).await?;
     for client in &mut clients {
         subject.join(client).await?;
     }
@@ -234,9 +234,9 @@ struct FanoutSamples {
 impl FanoutSamples {
     fn new() -> Self {
         Self {
-            changed: histogram(),
-            notified: histogram(),
-            last: histogram(),
+            changed: latency_histogram(),
+            notified: latency_histogram(),
+            last: latency_histogram(),
             missing: 0,
         }
     }

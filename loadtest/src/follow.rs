@@ -188,7 +188,7 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
         .collect::<Result<Vec<_>, _>>()?;
     sleep(plan.idle_period).await;
     let mut costs = Vec::new();
-    for (number, name) in [ours.to_peer(1).name, plan.remote.to_peer(1).name]
+    for (number, name) in [ours.to_server_spec(1).name, plan.remote.to_server_spec(1).name]
         .into_iter()
         .enumerate()
     {

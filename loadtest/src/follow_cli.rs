@@ -105,7 +105,7 @@ pub(crate) async fn run_migration(arguments: MigrationArguments) -> anyhow::Resu
     } else {
         found.to_string()
     })?;
-    let is_whole = arguments.alone || found.is_complete();
+    let is_whole = arguments.alone || found.has_no_incomplete_lists();
     anyhow::ensure!(
         is_whole,
         "a subscriber missed a live instance, or r-nacos was incomplete for over 30 s"

@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::content::ContentGenerator;
 use crate::procfs;
-use crate::run::{Plan, resolve_addresses};
+use crate::run::{LoadPlan, resolve_addresses};
 use crate::stored_configs::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
@@ -66,7 +66,7 @@ pub struct StartupStats {
 
 /// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `dir` are its processes and data
 /// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
-pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
+pub async fn fill_and_measure(plan: &LoadPlan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
     let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
@@ -100,7 +100,7 @@ pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyh
 
 /// Measures the memory and disk usage of a server that has just started. `seconds` is its startup time.
 pub async fn measure_start(
-    plan: &Plan,
+    plan: &LoadPlan,
     dir: &Path,
     seconds: f64,
     filled: bool,
@@ -119,7 +119,7 @@ pub async fn measure_start(
 }
 
 /// Counts the configs that cannot be read back correctly.
-async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
+async fn count_unreadable_configs(plan: &LoadPlan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
     let errors = read_back(plan, &resolve_addresses(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
@@ -128,7 +128,7 @@ async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> a
 impl Footprint {
     /// Number of configs that were not returned, in all checks.
     #[must_use]
-    pub fn total_unreadable(&self) -> u64 {
+    pub fn unreadable_config_count(&self) -> u64 {
         self.unreadable + self.again.map_or(0, |start| start.unreadable)
     }
 

@@ -11,7 +11,7 @@ use loadtest::growth::{
 };
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir};
-use loadtest::run::{Plan, VerificationLevel, Workload};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 
 use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
 
@@ -181,7 +181,7 @@ async fn start_server(
     let address = format!("127.0.0.1:{port}");
     let program = node_program(binary, port, &scratch, preload)?;
     let child = start_and_wait(&program, &address).await?;
-    let server = GrowingServer::new(Plan {
+    let server = GrowingServer::new(LoadPlan {
         name,
         addresses: vec![address],
         workload: Workload::Read,

@@ -244,7 +244,7 @@ impl SdkClient {
         });
         let mut sdk = Self {
             requests,
-            unary: uri(address, "/Request/request"),
+            unary: request_uri(address, "/Request/request"),
             connection_id: String::new(),
             options,
             progress,
@@ -253,7 +253,7 @@ impl SdkClient {
         let response = sdk.send_request(&ServerCheckRequest::default()).await?;
         let check: ServerCheckResponse<'_> = parse_success(&response)?;
         sdk.connection_id = check.connection_id.into_owned();
-        sdk.send_connection_setup(uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
+        sdk.send_connection_setup(request_uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
             .await?;
         sdk.wait_until_registered().await?;
         Ok(sdk)
@@ -342,8 +342,8 @@ impl SdkClient {
     pub async fn call(&mut self, frame: Bytes) -> Result<Payload, CallError> {
         let mut decoder = FrameDecoder::default();
         self.exchange(frame, |chunk| decoder.push(chunk)).await?;
-        let frame = decoder.next_frame().map_err(not_nacos_error)?;
-        let frame = frame.ok_or_else(|| not_nacos_error("the response contains no message"))?;
+        let frame = decoder.next_frame().map_err(invalid_response_error)?;
+        let frame = frame.ok_or_else(|| invalid_response_error("the response contains no message"))?;
         decode_payload(frame, self.options)
     }
 
@@ -391,7 +391,7 @@ fn broken_connection_error(error: std::io::Error) -> CallError {
     CallError::Broken(error.to_string())
 }
 
-fn uri(address: SocketAddr, path: &str) -> Uri {
+fn request_uri(address: SocketAddr, path: &str) -> Uri {
     format!("http://{address}{path}")
         .parse()
         .unwrap_or_else(|_| unreachable!("an address and a constant path form a valid URI"))
@@ -409,7 +409,7 @@ fn check_status(headers: &HeaderMap) -> Result<(), CallError> {
     }
 }
 
-fn not_nacos_error(error: impl fmt::Display) -> CallError {
+fn invalid_response_error(error: impl fmt::Display) -> CallError {
     CallError::NotNacos(error.to_string())
 }
 
@@ -418,12 +418,12 @@ fn decode_payload(frame: Frame, manner: ClientOptions) -> Result<Payload, CallEr
         false => frame.message,
         true if manner.offers_gzip => decompress_prefix(&frame, MESSAGE_BYTES_MAX as u64)?.into(),
         true => {
-            return Err(not_nacos_error(
+            return Err(invalid_response_error(
                 "the response is compressed although compression was not requested",
             ));
         }
     };
-    Payload::decode(message).map_err(not_nacos_error)
+    Payload::decode(message).map_err(invalid_response_error)
 }
 
 /// Decompresses the first bytes of a compressed message.
@@ -432,7 +432,7 @@ fn decompress_prefix(frame: &Frame, bytes_max: u64) -> Result<Vec<u8>, CallError
     let read = GzDecoder::new(&*frame.message)
         .take(bytes_max)
         .read_to_end(&mut message);
-    read.map(|_| message).map_err(not_nacos_error)
+    read.map(|_| message).map_err(invalid_response_error)
 }
 
 /// Returns the acknowledgement of a compressed instance list, decompressing only its prefix.
@@ -442,7 +442,7 @@ fn ack_for_compressed_push(frame: &Frame) -> Result<Bytes, CallError> {
     let id = beginning
         .split_once("\"requestId\":\"")
         .and_then(|(_, rest)| rest.split('"').next());
-    let id = id.ok_or_else(|| not_nacos_error("the push does not start with its request ID"))?;
+    let id = id.ok_or_else(|| invalid_response_error("the push does not start with its request ID"))?;
     Ok(encode_success_response::<naming::NotifySubscriberResponse<'_>>(
         Some(id.into()),
     ))
@@ -489,7 +489,7 @@ async fn handle_pushes(
             .pushed_bytes
             .fetch_add(chunk.len() as u64, Ordering::Relaxed);
         decoder.push(chunk);
-        while let Some(frame) = decoder.next_frame().map_err(not_nacos_error)? {
+        while let Some(frame) = decoder.next_frame().map_err(invalid_response_error)? {
             let (answer, is_list) = if frame.compressed && manner.skips_decompression {
                 (Some(ack_for_compressed_push(&frame)?), true)
             } else {
@@ -542,7 +542,7 @@ fn leading_request_id(json: &[u8]) -> Option<&str> {
 
 /// Waits until each node registers gRPC connections. The nodes are given by HTTP addresses. A server may open its
 /// gRPC port later than its HTTP port.
-pub async fn wait_until_open(http: &[SocketAddr]) -> anyhow::Result<()> {
+pub async fn wait_for_grpc_ports(http: &[SocketAddr]) -> anyhow::Result<()> {
     const OPEN_TIMEOUT: Duration = Duration::from_secs(30);
     for address in http {
         let deadline = Instant::now() + OPEN_TIMEOUT;

@@ -92,10 +92,10 @@ pub struct Connection {
 struct ResponseLayout {
     status: u16,
     head_end: usize,
-    body: Body,
+    body: BodyLocation,
 }
 
-enum Body {
+enum BodyLocation {
     /// The body is `inbound[start..end]`.
     Plain { start: usize, end: usize },
     /// A chunked body, reassembled in the connection's `joined` buffer.
@@ -140,8 +140,8 @@ impl Connection {
         let head = std::str::from_utf8(&self.inbound[..frame.head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
         let body = match frame.body {
-            Body::Plain { start, end } => &self.inbound[start..end],
-            Body::Joined => &self.joined,
+            BodyLocation::Plain { start, end } => &self.inbound[start..end],
+            BodyLocation::Joined => &self.joined,
         };
         Ok(HttpResponse {
             status: frame.status,
@@ -167,23 +167,23 @@ impl Connection {
         };
         let start = head_end + 4;
         let body = if status == 204 || status == 304 {
-            Body::Plain { start, end: start }
+            BodyLocation::Plain { start, end: start }
         } else if chunked {
             self.read_chunks(start).await?;
-            Body::Joined
+            BodyLocation::Joined
         } else if let Some(length) = length {
             let end = start.saturating_add(length);
             while self.inbound.len() < end {
                 self.read_more().await?;
             }
-            Body::Plain { start, end }
+            BodyLocation::Plain { start, end }
         } else {
             self.read_to_end().await?;
             return Ok((
                 ResponseLayout {
                     status,
                     head_end,
-                    body: Body::Plain {
+                    body: BodyLocation::Plain {
                         start,
                         end: self.inbound.len(),
                     },
@@ -317,16 +317,16 @@ pub fn write_form(out: &mut Vec<u8>, method: &str, authority: &str, target: &str
 }
 
 /// Appends `name=value` to a form or query with percent encoding, after a `&` if it is not the first pair.
-pub fn push_pair(out: &mut Vec<u8>, name: &str, value: &[u8]) {
+pub fn append_form_field(out: &mut Vec<u8>, name: &str, value: &[u8]) {
     if !out.is_empty() {
         out.push(b'&');
     }
-    push_encoded(out, name.as_bytes());
+    append_percent_encoded(out, name.as_bytes());
     out.push(b'=');
-    push_encoded(out, value);
+    append_percent_encoded(out, value);
 }
 
-fn push_encoded(out: &mut Vec<u8>, value: &[u8]) {
+fn append_percent_encoded(out: &mut Vec<u8>, value: &[u8]) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
     for &byte in value {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
@@ -342,7 +342,7 @@ fn push_encoded(out: &mut Vec<u8>, value: &[u8]) {
 pub fn encode_form(pairs: &[(&str, &str)]) -> String {
     let mut out = Vec::new();
     for (name, value) in pairs {
-        push_pair(&mut out, name, value.as_bytes());
+        append_form_field(&mut out, name, value.as_bytes());
     }
     String::from_utf8_lossy(&out).into_owned()
 }

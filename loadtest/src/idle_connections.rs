@@ -15,10 +15,10 @@ use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
 use crate::content::SeededRng;
 use crate::grpc::{
-    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open,
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
 use crate::procfs::{self, Usage};
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::resolve_addresses;
 
 /// Number of connections that are opened concurrently. It is below the listen backlog of every server.
@@ -32,16 +32,16 @@ pub(crate) const EXTRA_FILE_DESCRIPTORS: u64 = 64;
 
 /// Opens `count` registered connections, distributed over the nodes with these HTTP addresses. Fails if one cannot be
 /// opened.
-pub async fn open_many(
+pub async fn open_connections(
     count: usize,
     http: &[SocketAddr],
     on_push: &dyn Fn(usize) -> PushHandler,
 ) -> anyhow::Result<Vec<SdkClient>> {
-    open_many_with_options(ClientOptions::PLAIN, count, http, on_push).await
+    open_connections_with_options(ClientOptions::PLAIN, count, http, on_push).await
 }
 
-/// Like [`open_many`], with other client options.
-pub(crate) async fn open_many_with_options(
+/// Like [`open_connections`], with other client options.
+pub(crate) async fn open_connections_with_options(
     options: ClientOptions,
     count: usize,
     http: &[SocketAddr],
@@ -171,9 +171,9 @@ pub async fn hold_idle_connections(
     mut tell: impl FnMut(&IdleReport),
 ) -> anyhow::Result<IdleReport> {
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
+    wait_for_grpc_ports(&http).await?;
     let empty = procfs::usage(&plan.pids)?.rss_bytes;
-    let open = open_many(plan.clients, &http, &|_| ignore_pushes()).await?;
+    let open = open_connections(plan.clients, &http, &|_| ignore_pushes()).await?;
     let mut held = IdleConnections::new(plan, open);
 
     let begin = Instant::now();
@@ -227,7 +227,7 @@ impl<'p> IdleConnections<'p> {
         let found = HeartbeatStats {
             beats: AtomicU64::new(0),
             errors: AtomicU64::new(0),
-            latencies: Mutex::new(histogram()),
+            latencies: Mutex::new(latency_histogram()),
         };
         let mut held = Self {
             plan,

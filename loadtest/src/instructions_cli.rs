@@ -12,7 +12,7 @@ use anyhow::Context as _;
 use clap::Args;
 use loadtest::content::ContentGenerator;
 use loadtest::process::{Program, ScratchDir};
-use loadtest::run::{Plan, VerificationLevel, Workload};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 use loadtest::{ports, stored_configs};
 
 use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
@@ -78,7 +78,7 @@ async fn count_instructions(
     let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
     let program = wrap_in_valgrind(single_node_program(server, address.port(), &scratch)?);
     let mut child = start_and_wait(&program, &address.to_string()).await?;
-    let plan = Plan {
+    let plan = LoadPlan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
         workload: Workload::Write,

@@ -23,7 +23,7 @@ use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success};
 use crate::http::Connection;
 use crate::idle_connections::{EXTRA_FILE_DESCRIPTORS, raise_open_file_limit};
 use crate::logins::{login, publish, read_request};
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 
 /// Time limit for an application to log in and read its config.
 const APPLICATION_TIMEOUT: Duration = Duration::from_secs(30);
@@ -46,7 +46,7 @@ pub struct Accounts {
 
 /// Parameters of a login storm test.
 #[derive(Debug, Clone)]
-pub struct FleetPlan {
+pub struct LoginStormPlan {
     /// HTTP address of the server.
     pub address: SocketAddr,
     /// Password of the administrator `nacos`, whose account the background reader uses.
@@ -59,7 +59,7 @@ pub struct FleetPlan {
 
 /// Results for one account type.
 #[derive(Debug, Clone, Serialize)]
-pub struct FleetResults {
+pub struct LoginStormResults {
     /// Name of the account type.
     pub kind: String,
     /// Number of applications that log in simultaneously.
@@ -72,7 +72,7 @@ pub struct FleetResults {
     pub reads_us: Latency,
 }
 
-impl fmt::Display for FleetResults {
+impl fmt::Display for LoginStormResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -93,11 +93,11 @@ impl fmt::Display for FleetResults {
 ///
 /// # Errors
 /// Fails if an application does not get its config, or a read fails.
-pub async fn run_login_storms(plan: &FleetPlan) -> anyhow::Result<Vec<FleetResults>> {
+pub async fn run_login_storms(plan: &LoginStormPlan) -> anyhow::Result<Vec<LoginStormResults>> {
     raise_open_file_limit(2 * plan.clients as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
     publish(plan.address, &admin).await?;
-    let mut found: Vec<_> = plan.accounts.iter().map(|_| (histogram(), Vec::new())).collect();
+    let mut found: Vec<_> = plan.accounts.iter().map(|_| (latency_histogram(), Vec::new())).collect();
     let rounds = plan.accounts.iter().map(|kind| kind.logins.len()).max();
     for round in 0..rounds.unwrap_or(0) {
         for (kind, (reads, times)) in plan.accounts.iter().zip(&mut found) {
@@ -106,7 +106,7 @@ pub async fn run_login_storms(plan: &FleetPlan) -> anyhow::Result<Vec<FleetResul
             };
             let is_over = Arc::new(AtomicBool::new(false));
             let reading = spawn_reader(plan.address, read_request(&admin), Arc::clone(&is_over));
-            let arrived = start_fleet(plan, account).await;
+            let arrived = start_all_applications(plan, account).await;
             tokio::time::sleep(READER_COOL_DOWN).await;
             is_over.store(true, Ordering::Relaxed);
             reads.add(reading.await??)?;
@@ -116,7 +116,7 @@ pub async fn run_login_storms(plan: &FleetPlan) -> anyhow::Result<Vec<FleetResul
     let found = plan.accounts.iter().zip(found).map(|(kind, (reads, mut times))| {
         times.sort_unstable();
         let median = times.get(times.len() / 2).copied().unwrap_or_default();
-        FleetResults {
+        LoginStormResults {
             kind: kind.kind.clone(),
             clients: plan.clients,
             rounds: times.len(),
@@ -128,7 +128,7 @@ pub async fn run_login_storms(plan: &FleetPlan) -> anyhow::Result<Vec<FleetResul
 }
 
 /// All applications start at the same moment. Returns the time until the last one has its config.
-async fn start_fleet(plan: &FleetPlan, account: &(String, String)) -> anyhow::Result<Duration> {
+async fn start_all_applications(plan: &LoginStormPlan, account: &(String, String)) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     let mut starting = JoinSet::new();
     for _ in 0..plan.clients {
@@ -187,7 +187,7 @@ async fn read_at_constant_rate(
         let (request, is_over) = (request.clone(), Arc::clone(&is_over));
         lines.spawn(async move {
             let mut connection = Connection::open(address).await?;
-            let (mut times, mut number) = (histogram(), f64::from(line) / f64::from(READER_CONNECTIONS));
+            let (mut times, mut number) = (latency_histogram(), f64::from(line) / f64::from(READER_CONNECTIONS));
             while !is_over.load(Ordering::Relaxed) {
                 let due = begin + Duration::from_secs_f64(number / READS_PER_SECOND);
                 sleep_until(due).await;
@@ -199,7 +199,7 @@ async fn read_at_constant_rate(
             anyhow::Ok(times)
         });
     }
-    let mut all = histogram();
+    let mut all = latency_histogram();
     while let Some(times) = lines.join_next().await {
         all.add(times??)?;
     }

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep_until};
 
 use crate::http::{Connection, encode_form, write_form};
 use crate::procfs;
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::CONFIGS_PATH;
 
 /// Login path on every Nacos-compatible server.
@@ -50,7 +50,7 @@ pub struct ServerUnderTest {
 
 /// The two servers and the parameters of the measurement.
 #[derive(Debug, Clone)]
-pub struct LoginsPlan {
+pub struct AuthBenchmarkPlan {
     /// The server that enforces authentication. Its administrator is `nacos`.
     pub with_auth: ServerUnderTest,
     /// The server without authentication.
@@ -80,7 +80,7 @@ pub struct TokenValidationCost {
 
 /// Read latency during a flood of failed logins.
 #[derive(Debug, Clone, Serialize)]
-pub struct FloodResult {
+pub struct LoginFloodResult {
     /// Number of user names that are tried.
     pub names: usize,
     /// Number of failed logins that got a response.
@@ -95,7 +95,7 @@ pub struct LoginResults {
     /// Costs by kind of token.
     pub costs: Vec<TokenValidationCost>,
     /// Read latencies with no failed logins, with failed logins for one user name, and for many.
-    pub floods: Vec<FloodResult>,
+    pub floods: Vec<LoginFloodResult>,
 }
 
 impl fmt::Display for LoginResults {
@@ -151,7 +151,7 @@ pub async fn enforce_authentication(address: SocketAddr, password: &str) -> anyh
 ///
 /// # Errors
 /// Fails if a server returns an unexpected response.
-pub async fn measure_logins(plan: &LoginsPlan) -> anyhow::Result<LoginResults> {
+pub async fn measure_logins(plan: &AuthBenchmarkPlan) -> anyhow::Result<LoginResults> {
     let admin = login(plan.with_auth.address, "nacos", &plan.password).await?;
     publish(plan.with_auth.address, &admin).await?;
     publish(plan.without_auth.address, &admin).await?;
@@ -216,7 +216,7 @@ pub(crate) async fn publish(address: SocketAddr, admin: &str) -> anyhow::Result<
 }
 
 /// Creates API tokens for a role that may read the config.
-async fn create_api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
+async fn create_api_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Result<Vec<String>> {
     const TOKENS: &str = "/nacos/v3/console/rnacos/access/tokens";
     let mut makers = Vec::new();
     for maker in 0..CONNECTIONS {
@@ -245,7 +245,7 @@ async fn create_api_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec
 }
 
 /// Creates users with one permission each, and returns their login tokens.
-async fn create_user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Vec<String>> {
+async fn create_user_tokens(plan: &AuthBenchmarkPlan, admin: &str) -> anyhow::Result<Vec<String>> {
     const PASSWORD: &str = "correct horse";
     let mut connection = Connection::open(plan.with_auth.address).await?;
     let mut tokens = Vec::new();
@@ -278,7 +278,7 @@ async fn create_user_tokens(plan: &LoginsPlan, admin: &str) -> anyhow::Result<Ve
 }
 
 async fn measure_token_cost(
-    plan: &LoginsPlan,
+    plan: &AuthBenchmarkPlan,
     kind: &'static str,
     tokens: Vec<String>,
 ) -> anyhow::Result<TokenValidationCost> {
@@ -358,7 +358,7 @@ where
         let ask = ask.clone();
         lines.push(tokio::spawn(async move {
             let mut connection = Connection::open(address).await?;
-            let (mut done, mut times) = (0, histogram());
+            let (mut done, mut times) = (0, latency_histogram());
             for number in (line..).step_by(OPEN_LOOP_CONNECTIONS as usize) {
                 let due = begin + Duration::from_secs_f64(number as f64 / per_second);
                 if due > begin + FLOOD_DURATION {
@@ -372,7 +372,7 @@ where
             anyhow::Ok((done, times))
         }));
     }
-    let (mut done, mut times) = (0, histogram());
+    let (mut done, mut times) = (0, latency_histogram());
     for line in lines {
         let (some, of_line) = line.await??;
         done += some;
@@ -381,7 +381,7 @@ where
     Ok((done, times))
 }
 
-async fn measure_login_flood(plan: &LoginsPlan, admin: &str, names: usize) -> anyhow::Result<FloodResult> {
+async fn measure_login_flood(plan: &AuthBenchmarkPlan, admin: &str, names: usize) -> anyhow::Result<LoginFloodResult> {
     let request = read_request(admin);
     let reads = call_at_constant_rate(plan.with_auth.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {
@@ -397,7 +397,7 @@ async fn measure_login_flood(plan: &LoginsPlan, admin: &str, names: usize) -> an
         FAILED_LOGINS_PER_SECOND
     };
     let (reads, logins) = tokio::join!(reads, call_at_constant_rate(plan.with_auth.address, rate, wrong));
-    Ok(FloodResult {
+    Ok(LoginFloodResult {
         names,
         logins: logins?.0,
         reads: Latency::from_histogram(&reads?.1),

@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::login_storm::{Accounts, FleetPlan, run_login_storms};
-use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, measure_logins};
+use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
+use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
@@ -55,7 +55,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         .zip(subjects.next())
         .context("expected two servers")?;
     enforce_authentication(with_auth.address, PASSWORD).await?;
-    let plan = LoginsPlan {
+    let plan = AuthBenchmarkPlan {
         with_auth,
         without_auth,
         password: PASSWORD.to_owned(),
@@ -71,7 +71,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct FleetArguments {
+pub(super) struct LoginStormArguments {
     /// HTTP address of a node that enforces authentication, such as `127.0.0.1:8848`. The gRPC port is the HTTP port
     /// plus 1,000.
     #[arg(long)]
@@ -91,9 +91,9 @@ pub(super) struct FleetArguments {
     json: bool,
 }
 
-pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
+pub(super) async fn run_login_storm(arguments: LoginStormArguments) -> anyhow::Result<()> {
     let accounts = arguments.accounts.iter().map(|text| parse_accounts(text));
-    let plan = FleetPlan {
+    let plan = LoginStormPlan {
         address: arguments.address,
         password: arguments.password,
         clients: arguments.clients,

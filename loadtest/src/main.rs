@@ -17,7 +17,7 @@ use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
 use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
-use loadtest::run::{Plan, VerificationLevel, Workload, run};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload, run};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -43,10 +43,10 @@ struct Arguments {
 enum Command {
     /// Publish and read configs, and register, heartbeat and query instances, over HTTP and gRPC.
     #[command(visible_alias = "config")]
-    Run(ConfigArguments),
+    Run(RunArguments),
     /// Simulate many applications through startup, idle time, instance changes and a node failure, and verify their
     /// instance lists.
-    Company(naming_cli::WorkdayArguments),
+    Company(naming_cli::SimulationArguments),
     /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
     /// Publish a config that many gRPC clients listen to, and measure the time until each is notified.
@@ -55,15 +55,15 @@ enum Command {
     /// notified.
     Push(naming_cli::PushArguments),
     /// Perform a rolling restart of a service's instances, and count the pushes to its subscribers.
-    Storm(naming_cli::StormArguments),
+    Storm(naming_cli::RollingRestartArguments),
     /// Register many instances, keep them alive, and measure resource usage; restart one node of a cluster.
-    Fill(naming_cli::FillArguments),
+    Fill(naming_cli::BulkRegistrationArguments),
     /// Register on each node of a cluster in turn, and measure the replication delay.
     Spread(naming_cli::PropagationArguments),
     /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
     Idle(IdleArguments),
     /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
-    Tools(ToolsArguments),
+    Tools(McpPollingArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -77,7 +77,7 @@ enum Command {
     /// Measure the cost of token validation, and the effect of password guessing on read latency.
     Logins(logins_cli::LoginsArguments),
     /// Log in many applications simultaneously with one account, and measure the effect on other clients.
-    Fleet(logins_cli::FleetArguments),
+    Fleet(logins_cli::LoginStormArguments),
     /// Compare the cost of a write in a three-node cluster and on a single node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
     /// Compare the cost of a DNS query with a UDP echo, with few and with many services.
@@ -86,7 +86,7 @@ enum Command {
     #[command(hide = true)]
     Echo(dns_cli::EchoArguments),
     /// Run a minimal baseline server with precomputed responses and group commit, as a lower bound for costs.
-    Floor(FloorArguments),
+    Floor(BaselineServerArguments),
     /// Start the servers described in a JSON file, measure them alternately, and print ratios.
     Compare(CompareArguments),
     /// Measure rnacos, r-nacos and Nacos, and rewrite the tables of the benchmarks page and the READMEs.
@@ -94,7 +94,7 @@ enum Command {
 }
 
 #[derive(Debug, Args)]
-struct Target {
+struct TargetArguments {
     /// HTTP address of a node, as `host:port`; several are used round-robin. If omitted, --server is started. The gRPC
     /// port is the HTTP port plus 1,000.
     #[arg(long)]
@@ -113,7 +113,7 @@ struct Target {
 #[derive(Debug, Args)]
 struct FanoutArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of listening clients, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000])]
     clients: Vec<usize>,
@@ -125,7 +125,7 @@ struct FanoutArguments {
 #[derive(Debug, Args)]
 struct IdleArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of connections.
     #[arg(long, default_value_t = 1000)]
     clients: usize,
@@ -147,9 +147,9 @@ struct IdleArguments {
 }
 
 #[derive(Debug, Args)]
-struct ToolsArguments {
+struct McpPollingArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of MCP servers.
     #[arg(long, default_value_t = 10_000, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     servers: usize,
@@ -168,9 +168,9 @@ struct ToolsArguments {
 }
 
 #[derive(Debug, Args)]
-struct ConfigArguments {
+struct RunArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Workloads to run.
     #[arg(long, value_enum, default_values_t = [Workload::Write, Workload::Read])]
     work: Vec<Workload>,
@@ -238,7 +238,7 @@ struct FootprintArguments {
 }
 
 #[derive(Debug, Args)]
-struct FloorArguments {
+struct BaselineServerArguments {
     /// Port on 127.0.0.1.
     #[arg(long)]
     port: u16,
@@ -286,22 +286,22 @@ fn main() -> anyhow::Result<()> {
     runtime.block_on(async {
         match arguments.command {
             Command::Run(config) => Box::pin(run_load(config)).await,
-            Command::Company(company) => Box::pin(naming_cli::run_workday(company)).await,
+            Command::Company(company) => Box::pin(naming_cli::run_simulation(company)).await,
             Command::Capacity(capacity) => Box::pin(capacity_cli::run(capacity)).await,
-            Command::Push(push) => Box::pin(naming_cli::run_push(push)).await,
-            Command::Storm(storm) => Box::pin(naming_cli::run_storm(storm)).await,
-            Command::Fill(fill) => Box::pin(naming_cli::run_fill(fill)).await,
+            Command::Push(push) => Box::pin(naming_cli::run_push_latency(push)).await,
+            Command::Storm(storm) => Box::pin(naming_cli::run_rolling_restart(storm)).await,
+            Command::Fill(fill) => Box::pin(naming_cli::run_bulk_registration(fill)).await,
             Command::Spread(spread) => Box::pin(naming_cli::run_propagation(spread)).await,
             Command::Fanout(fanout) => Box::pin(run_fanout(fanout)).await,
-            Command::Idle(idle) => Box::pin(run_idle(idle)).await,
-            Command::Tools(tools) => Box::pin(run_tools(tools)).await,
+            Command::Idle(idle) => Box::pin(run_idle_connections(idle)).await,
+            Command::Tools(tools) => Box::pin(run_mcp_polling(tools)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
             Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
-            Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
+            Command::Fleet(fleet) => Box::pin(logins_cli::run_login_storm(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
             Command::Echo(echo) => loadtest::dns::run_echo_server(echo.port).await,
@@ -327,7 +327,7 @@ struct TargetNodes {
     _scratch: ScratchDir,
 }
 
-impl Target {
+impl TargetArguments {
     async fn start_or_connect(&self) -> anyhow::Result<TargetNodes> {
         let scratch = ScratchDir::new(None, "loadtest")?;
         let mut served = TargetNodes {
@@ -376,7 +376,7 @@ async fn run_fanout(arguments: FanoutArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
+async fn run_idle_connections(arguments: IdleArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let plan = IdlePlan {
         name: served.addresses.join(","),
@@ -407,7 +407,7 @@ async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
+async fn run_mcp_polling(arguments: McpPollingArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let plan = McpPollingPlan {
         addresses: served.addresses.clone(),
@@ -432,11 +432,11 @@ async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_load(arguments: ConfigArguments) -> anyhow::Result<()> {
+async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let mut wrong = 0;
     for work in &arguments.work {
-        let plan = Plan {
+        let plan = LoadPlan {
             name: served.addresses.join(","),
             addresses: served.addresses.clone(),
             workload: *work,
@@ -503,7 +503,7 @@ async fn run_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     } else {
         found.format_report()
     })?;
-    let wrong = found.total_unreadable();
+    let wrong = found.unreadable_config_count();
     anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
     Ok(())
 }
@@ -536,8 +536,8 @@ async fn footprint_of_spawned_server(
     Ok(found)
 }
 
-fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Plan {
-    Plan {
+fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> LoadPlan {
+    LoadPlan {
         name: address.to_owned(),
         addresses: vec![address.to_owned()],
         workload: Workload::Read,
@@ -586,7 +586,7 @@ fn single_node_program(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow
 
 async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
     let mut comparison = Comparison::load(&arguments.file)?;
-    comparison.retain_peers(&arguments.peer)?;
+    comparison.retain_servers(&arguments.peer)?;
     if !arguments.work.is_empty() {
         comparison.work = arguments.work;
     }

@@ -17,10 +17,10 @@ use serde_json::{json, value::to_raw_value};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, interval_at, sleep_until, timeout};
 
-use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::idle_connections::open_many;
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::idle_connections::open_connections;
 use crate::procfs;
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::resolve_addresses;
 
 /// Number of connections that release (publish) the MCP servers.
@@ -101,7 +101,7 @@ struct QueryStats {
 /// Fails if an MCP server cannot be released, or a client cannot connect.
 pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPollingResults> {
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
+    wait_for_grpc_ports(&http).await?;
     let started = Instant::now();
     release_mcp_servers(plan, &http).await?;
     let release_seconds = started.elapsed().as_secs_f64();
@@ -109,9 +109,9 @@ pub async fn measure_mcp_polling(plan: &McpPollingPlan) -> anyhow::Result<McpPol
     let found = Arc::new(QueryStats {
         responses: AtomicU64::new(0),
         errors: AtomicU64::new(0),
-        latencies: Mutex::new(histogram()),
+        latencies: Mutex::new(latency_histogram()),
     });
-    let open = open_many(plan.clients, &http, &|_| ignore_pushes()).await?;
+    let open = open_connections(plan.clients, &http, &|_| ignore_pushes()).await?;
     let begin = Instant::now();
     let mut asking = JoinSet::new();
     for (number, sdk) in open.into_iter().enumerate() {

@@ -41,13 +41,13 @@ pub const DEREGISTER: &str = "deregisterInstance";
 
 /// Returns the IP address derived from an instance ID.
 #[must_use]
-pub fn ip(instance: u32) -> Ipv4Addr {
+pub fn instance_ip(instance: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits((10 << 24) | (instance % INSTANCES_MAX))
 }
 
 /// ID of the instance with this address; `None` if it does not belong to a load test.
 #[must_use]
-pub fn instance_number(ip: &str) -> Option<u32> {
+pub fn instance_id_from_ip(ip: &str) -> Option<u32> {
     let bits = ip.parse::<Ipv4Addr>().ok()?.to_bits();
     (bits >> 24 == 10).then_some(bits % INSTANCES_MAX)
 }
@@ -103,11 +103,11 @@ impl<'a> InstanceList<'a> {
 
     /// IDs of the load test's instances in the list, in ascending order.
     #[must_use]
-    pub fn instances(&self) -> Vec<u32> {
+    pub fn instance_ids(&self) -> Vec<u32> {
         let mut found: Vec<u32> = self
             .hosts
             .iter()
-            .filter_map(|host| instance_number(&host.ip))
+            .filter_map(|host| instance_id_from_ip(&host.ip))
             .collect();
         found.sort_unstable();
         found
@@ -127,7 +127,7 @@ pub struct Registration<'a> {
 
 impl Registration<'_> {
     fn encode_parameters(&self, with_metadata: bool) -> String {
-        let (ip, port) = (ip(self.instance).to_string(), PORT.to_string());
+        let (ip, port) = (instance_ip(self.instance).to_string(), PORT.to_string());
         let mut pairs = vec![
             ("serviceName", self.service),
             ("groupName", GROUP),
@@ -180,7 +180,7 @@ impl Registration<'_> {
             group_name: GROUP.into(),
             kind: kind.into(),
             instance: Instance {
-                ip: ip(self.instance).to_string().into(),
+                ip: instance_ip(self.instance).to_string().into(),
                 port: PORT.into(),
                 metadata: metadata
                     .iter()
@@ -206,17 +206,17 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
 
 /// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
 #[must_use]
-pub fn heartbeat_code(body: &[u8]) -> Option<u64> {
+pub fn heartbeat_response_code(body: &[u8]) -> Option<u64> {
     let response: serde_json::Value = serde_json::from_slice(body).ok()?;
     response.get("code")?.as_u64()
 }
 
 /// Builds the JSON body of an HTTP instance list response, in Nacos' format.
 #[must_use]
-pub fn list_json(service: &str, instances: impl Iterator<Item = u32>) -> String {
+pub fn instance_list_json(service: &str, instances: impl Iterator<Item = u32>) -> String {
     let hosts: Vec<String> = instances
         .map(|instance| {
-            let ip = ip(instance);
+            let ip = instance_ip(instance);
             format!(
                 "{{\"instanceId\":\"{ip}#{PORT}#DEFAULT#{GROUP}@@{service}\",\"ip\":\"{ip}\",\"port\":{PORT},\
                  \"weight\":1.0,\"healthy\":true,\"enabled\":true,\"ephemeral\":true,\"clusterName\":\"DEFAULT\",\
@@ -240,17 +240,17 @@ mod tests {
     #[test]
     fn instance_address_round_trips() {
         for instance in [0, 1, 255, 256, 70_000, INSTANCES_MAX - 1] {
-            assert_eq!(instance_number(&ip(instance).to_string()), Some(instance));
+            assert_eq!(instance_id_from_ip(&instance_ip(instance).to_string()), Some(instance));
         }
-        assert_eq!(instance_number("192.168.0.1"), None);
-        assert_eq!(instance_number("here"), None);
+        assert_eq!(instance_id_from_ip("192.168.0.1"), None);
+        assert_eq!(instance_id_from_ip("here"), None);
     }
 
     #[test]
     fn list_parsing_ignores_unknown_fields() {
-        let text = list_json("s", [3, 1, 2].into_iter());
+        let text = instance_list_json("s", [3, 1, 2].into_iter());
         let listed = InstanceList::parse(text.as_bytes()).expect("a list");
-        assert_eq!(listed.instances(), [1, 2, 3]);
+        assert_eq!(listed.instance_ids(), [1, 2, 3]);
         assert_eq!(listed.last_ref_time, 1_763_802_000_123);
         assert!(listed.hosts.iter().all(|host| host.healthy && host.port == PORT));
         assert!(InstanceList::parse(b"{}").is_err());
@@ -270,7 +270,7 @@ mod tests {
             "PUT /nacos/v1/ns/instance/beat?serviceName=s&groupName=loadtest&ip=10.0.0.1&port=8000 HTTP/1.1\r\n\
              Host: h:1\r\n\r\n"
         );
-        assert_eq!(heartbeat_code(b"{\"code\":10200}"), Some(10200));
-        assert_eq!(heartbeat_code(b"ok"), None);
+        assert_eq!(heartbeat_response_code(b"{\"code\":10200}"), Some(10200));
+        assert_eq!(heartbeat_response_code(b"ok"), None);
     }
 }

@@ -5,12 +5,12 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::company::{self, WorkdayPlan};
+use loadtest::company::{self, SimulationPlan};
 use loadtest::compare::Comparison;
 use loadtest::fanout::FanoutPlan;
-use loadtest::naming::fill::{FillPlan, RegistrationProtocol};
+use loadtest::naming::fill::{BulkRegistrationPlan, RegistrationProtocol};
 use loadtest::naming::propagation::PropagationPlan;
-use loadtest::naming::storm::StormPlan;
+use loadtest::naming::storm::RollingRestartPlan;
 use loadtest::naming::{fanout, fill as filling, propagation as spreading, storm as storming};
 use loadtest::peers::RunningServer;
 use loadtest::process::ScratchDir;
@@ -52,10 +52,10 @@ struct TestedServer {
 
 impl ServerArguments {
     /// The servers to be started; none if running servers were given.
-    fn comparison(&self) -> anyhow::Result<Option<Comparison>> {
+    fn load_comparison(&self) -> anyhow::Result<Option<Comparison>> {
         let Some(file) = &self.peers else { return Ok(None) };
         let mut comparison = Comparison::load(file)?;
-        comparison.retain_peers(&self.peer)?;
+        comparison.retain_servers(&self.peer)?;
         // A baseline server is included only if it is named, because most baseline servers store no
         // instances.
         if self.peer.is_empty() {
@@ -68,7 +68,7 @@ impl ServerArguments {
 
     /// Starts all servers at the same time, for short alternating measurements.
     async fn start_all(&self, scratch: &ScratchDir) -> anyhow::Result<Vec<TestedServer>> {
-        let Some(comparison) = self.comparison()? else {
+        let Some(comparison) = self.load_comparison()? else {
             return Ok(vec![self.running_server()]);
         };
         let mut all = Vec::new();
@@ -111,7 +111,7 @@ impl TestedServer {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct WorkdayArguments {
+pub(crate) struct SimulationArguments {
     #[command(flatten)]
     servers: ServerArguments,
     /// Number of applications, each with its own connection; one run per value.
@@ -136,20 +136,20 @@ pub(crate) struct WorkdayArguments {
 }
 
 /// Starts a fresh server for each run, since memory is measured.
-pub(crate) async fn run_workday(arguments: WorkdayArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_simulation(arguments: SimulationArguments) -> anyhow::Result<()> {
     let mut are_well = true;
     for _ in 0..arguments.servers.rounds.max(1) {
         for applications in &arguments.applications {
-            let Some(comparison) = arguments.servers.comparison()? else {
+            let Some(comparison) = arguments.servers.load_comparison()? else {
                 are_well &=
-                    run_workday_on_server(&arguments, *applications, arguments.servers.running_server())
+                    run_simulation_on_server(&arguments, *applications, arguments.servers.running_server())
                         .await?;
                 continue;
             };
             for peer in &comparison.peers {
                 let scratch = ScratchDir::new(None, "loadtest-company")?;
                 let tested = TestedServer::from_running(RunningServer::start(peer, scratch.path()).await?);
-                are_well &= run_workday_on_server(&arguments, *applications, tested).await?;
+                are_well &= run_simulation_on_server(&arguments, *applications, tested).await?;
             }
         }
     }
@@ -160,12 +160,12 @@ pub(crate) async fn run_workday(arguments: WorkdayArguments) -> anyhow::Result<(
     Ok(())
 }
 
-async fn run_workday_on_server(
-    arguments: &WorkdayArguments,
+async fn run_simulation_on_server(
+    arguments: &SimulationArguments,
     applications: usize,
     mut tested: TestedServer,
 ) -> anyhow::Result<bool> {
-    let plan = WorkdayPlan {
+    let plan = SimulationPlan {
         name: tested.name,
         addresses: tested.addresses,
         pids: tested.pids,
@@ -195,7 +195,7 @@ pub(crate) struct PushArguments {
     changes: u32,
 }
 
-pub(crate) async fn run_push(arguments: PushArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_push_latency(arguments: PushArguments) -> anyhow::Result<()> {
     let scratch = ScratchDir::new(None, "loadtest-push")?;
     let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
@@ -220,7 +220,7 @@ pub(crate) async fn run_push(arguments: PushArguments) -> anyhow::Result<()> {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct StormArguments {
+pub(crate) struct RollingRestartArguments {
     #[command(flatten)]
     servers: ServerArguments,
     /// Number of subscribers.
@@ -234,13 +234,13 @@ pub(crate) struct StormArguments {
     seconds: f64,
 }
 
-pub(crate) async fn run_storm(arguments: StormArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_rolling_restart(arguments: RollingRestartArguments) -> anyhow::Result<()> {
     let scratch = ScratchDir::new(None, "loadtest-storm")?;
     let all = arguments.servers.start_all(&scratch).await?;
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for tested in &all {
-            let plan = StormPlan {
+            let plan = RollingRestartPlan {
                 name: tested.name.clone(),
                 addresses: tested.addresses.clone(),
                 clients: arguments.clients,
@@ -261,7 +261,7 @@ pub(crate) async fn run_storm(arguments: StormArguments) -> anyhow::Result<()> {
 }
 
 #[derive(Debug, Args)]
-pub(crate) struct FillArguments {
+pub(crate) struct BulkRegistrationArguments {
     #[command(flatten)]
     servers: ServerArguments,
     /// Total number of instances.
@@ -282,11 +282,11 @@ pub(crate) struct FillArguments {
 }
 
 /// Starts the servers sequentially, each with an empty data directory, since memory is measured.
-pub(crate) async fn run_fill(arguments: FillArguments) -> anyhow::Result<()> {
+pub(crate) async fn run_bulk_registration(arguments: BulkRegistrationArguments) -> anyhow::Result<()> {
     let mut missing = 0;
     for _ in 0..arguments.servers.rounds.max(1) {
         for over in &arguments.over {
-            let Some(comparison) = arguments.servers.comparison()? else {
+            let Some(comparison) = arguments.servers.load_comparison()? else {
                 missing += fill_server(&arguments, *over, arguments.servers.running_server()).await?;
                 continue;
             };
@@ -302,11 +302,11 @@ pub(crate) async fn run_fill(arguments: FillArguments) -> anyhow::Result<()> {
 }
 
 async fn fill_server(
-    arguments: &FillArguments,
+    arguments: &BulkRegistrationArguments,
     protocol: RegistrationProtocol,
     mut tested: TestedServer,
 ) -> anyhow::Result<u64> {
-    let plan = FillPlan {
+    let plan = BulkRegistrationPlan {
         name: tested.name.clone(),
         addresses: tested.addresses.clone(),
         pids: tested.pids.clone(),
@@ -317,7 +317,7 @@ async fn fill_server(
         settle: Duration::from_secs(10),
         idle_period: Duration::from_secs_f64(arguments.rest),
     };
-    let mut full = filling::fill(plan).await?;
+    let mut full = filling::register_and_measure(plan).await?;
     let last = tested.addresses.len() - 1;
     if let Some(running) = tested.running.as_mut().filter(|_| last > 0) {
         full.measure_restart(|| {

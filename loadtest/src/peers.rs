@@ -29,13 +29,13 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A server in a comparison: a single node or a cluster.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Peer {
+pub struct ServerSpec {
     /// Name in the report.
     pub name: String,
     /// The server's processes, which are started one after the other.
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<ProcessSpec>,
     /// How thoroughly the server's responses are checked. `length` is for the minimal baseline server.
-    #[serde(default = "default_check")]
+    #[serde(default = "default_verification_level")]
     pub check: VerificationLevel,
     /// Name of the server's disk sync counter, if it exports one.
     #[serde(default)]
@@ -49,7 +49,7 @@ pub struct Peer {
 /// server.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Node {
+pub struct ProcessSpec {
     /// Program and arguments.
     pub command: Vec<String>,
     /// The complete environment, except for PATH, HOME and TMPDIR.
@@ -57,7 +57,7 @@ pub struct Node {
     pub environment: BTreeMap<String, String>,
 }
 
-fn default_check() -> VerificationLevel {
+fn default_verification_level() -> VerificationLevel {
     VerificationLevel::Content
 }
 
@@ -65,7 +65,7 @@ fn default_check() -> VerificationLevel {
 #[derive(Debug)]
 pub struct RunningServer {
     /// Description of the server.
-    pub peer: Peer,
+    pub peer: ServerSpec,
     /// HTTP `host:port` of each node.
     pub addresses: Vec<String>,
     programs: Vec<Program>,
@@ -87,7 +87,7 @@ impl std::error::Error for ReadBackFailed {}
 impl RunningServer {
     /// Starts the nodes one after the other, each after the previous one returns acknowledged data. If a node does
     /// not, all nodes are started again, up to a limited number of attempts.
-    pub async fn start(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
+    pub async fn start(peer: &ServerSpec, directory: &Path) -> anyhow::Result<Self> {
         let mut starts = 0;
         loop {
             starts += 1;
@@ -98,7 +98,7 @@ impl RunningServer {
         }
     }
 
-    async fn start_once(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
+    async fn start_once(peer: &ServerSpec, directory: &Path) -> anyhow::Result<Self> {
         let ports = ports::free_port_pairs(peer.nodes.len() * 2)?;
         let http: Vec<u16> = ports.iter().copied().step_by(2).collect();
         let mut running = Self {

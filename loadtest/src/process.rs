@@ -228,7 +228,7 @@ impl Drop for ScratchDir {
 }
 
 /// Creates a file, or empties an existing one.
-pub fn truncate(path: &Path) -> io::Result<()> {
+pub fn truncate_file(path: &Path) -> io::Result<()> {
     File::create(path).map(drop)
 }
 
@@ -236,7 +236,7 @@ pub fn truncate(path: &Path) -> io::Result<()> {
 mod tests {
     use super::*;
 
-    fn shell(scratch: &ScratchDir, script: &str) -> Program {
+    fn shell_program(scratch: &ScratchDir, script: &str) -> Program {
         Program {
             path: "/bin/sh".into(),
             arguments: vec!["-c".into(), script.into()],
@@ -249,7 +249,7 @@ mod tests {
     #[test]
     fn dropping_child_kills_process_group() {
         let scratch = ScratchDir::new(None, "loadtest-process").expect("scratch");
-        let child = shell(&scratch, "sleep 600 & echo $!; wait")
+        let child = shell_program(&scratch, "sleep 600 & echo $!; wait")
             .start()
             .expect("starts");
         let deadline = Instant::now() + Duration::from_secs(10);
@@ -277,7 +277,7 @@ mod tests {
     #[test]
     fn output_excludes_earlier_starts() {
         let scratch = ScratchDir::new(None, "loadtest-process").expect("scratch");
-        let mut first = shell(&scratch, "echo $GREETING; exit 3").start().expect("starts");
+        let mut first = shell_program(&scratch, "echo $GREETING; exit 3").start().expect("starts");
         let status = first
             .wait_with_timeout(Duration::from_secs(10))
             .expect("waits")
@@ -286,7 +286,7 @@ mod tests {
             (first.output().as_str(), describe_exit_status(status).as_str()),
             ("hello\n", "exit code 3")
         );
-        let mut second = shell(&scratch, "echo again").start().expect("starts");
+        let mut second = shell_program(&scratch, "echo again").start().expect("starts");
         second
             .wait_with_timeout(Duration::from_secs(10))
             .expect("waits")

@@ -60,7 +60,7 @@ fn process_usage(pid: u32) -> io::Result<Usage> {
 
 /// Anonymous resident memory of several processes. It excludes file-backed pages, which the kernel maps and evicts at
 /// any time.
-pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
+pub fn anonymous_rss_bytes(pids: &[u32]) -> io::Result<u64> {
     let of = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
         Ok(parse_named_number(&status, "RssAnon:").ok_or_else(|| unreadable_file_error("status"))? * 1024)

@@ -19,21 +19,21 @@ const CHUNK_BYTES: usize = 64 << 10;
 
 /// A TCP proxy that forwards data with a delay. It stops on drop.
 #[derive(Debug)]
-pub struct Relay {
+pub struct DelayProxy {
     /// Port on which the relay listens.
     pub port: u16,
     task: AbortHandle,
 }
 
-impl Drop for Relay {
+impl Drop for DelayProxy {
     fn drop(&mut self) {
         self.task.abort();
     }
 }
 
-impl Relay {
+impl DelayProxy {
     /// Listens on a free port of 127.0.0.1. Data in each direction arrives after `delay`.
-    pub async fn open(to: SocketAddr, delay: Duration) -> io::Result<Relay> {
+    pub async fn open(to: SocketAddr, delay: Duration) -> io::Result<DelayProxy> {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await?;
         let port = listener.local_addr()?.port();
         let task = tokio::spawn(async move {
@@ -44,7 +44,7 @@ impl Relay {
                 while connections.try_join_next().is_some() {}
             }
         });
-        Ok(Relay {
+        Ok(DelayProxy {
             port,
             task: task.abort_handle(),
         })
@@ -93,7 +93,7 @@ mod tests {
     async fn bytes_arrive_later_and_in_order() {
         let listener = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("a port");
         let delay = Duration::from_millis(50);
-        let relay = Relay::open(listener.local_addr().expect("its address"), delay)
+        let relay = DelayProxy::open(listener.local_addr().expect("its address"), delay)
             .await
             .expect("a port");
         let mut near = TcpStream::connect((Ipv4Addr::LOCALHOST, relay.port))

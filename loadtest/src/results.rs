@@ -12,7 +12,7 @@ pub const LATENCY_MICROS_MAX: u64 = 120_000_000;
 
 /// Creates a histogram of latencies in µs with three significant digits.
 #[must_use]
-pub fn histogram() -> Histogram<u64> {
+pub fn latency_histogram() -> Histogram<u64> {
     Histogram::new_with_bounds(1, LATENCY_MICROS_MAX, 3)
         .unwrap_or_else(|_| unreachable!("the constant histogram bounds should be valid"))
 }
@@ -55,7 +55,7 @@ impl Latency {
 
 /// Error counts by kind. The results of a load test are valid only if all are zero.
 #[derive(Debug, Clone, Default, PartialEq, Eq, Serialize)]
-pub struct Errors {
+pub struct ErrorCounts {
     /// Responses with a status other than 200.
     pub refused: u64,
     /// Responses with status 200 and an unexpected body.
@@ -68,7 +68,7 @@ pub struct Errors {
     pub first: Option<String>,
 }
 
-impl Errors {
+impl ErrorCounts {
     /// Total number of errors.
     #[must_use]
     pub fn total(&self) -> u64 {
@@ -105,7 +105,7 @@ pub struct RunResults {
     /// Number of operations with a correct response.
     pub operations: u64,
     /// Error counts.
-    pub errors: Errors,
+    pub errors: ErrorCounts,
     /// Correct responses per second.
     pub per_second: f64,
     /// Latency in µs. In an open loop it is measured from when a request was due, which avoids coordinated omission: if

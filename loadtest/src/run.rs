@@ -12,11 +12,11 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::content::{ContentGenerator, SeededRng};
 use crate::grpc::{self, CallError};
 use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
-use crate::http::{Connection, ExchangeError, encode_form, push_pair, write_form, write_request};
+use crate::http::{Connection, ExchangeError, encode_form, append_form_field, write_form, write_request};
 use crate::metrics::fetch_metric;
 use crate::naming::workload::{self as naming, NamingClientState};
 use crate::procfs;
-use crate::results::{Errors, Latency, ResourceUsage, RunResults, histogram, record_latency};
+use crate::results::{ErrorCounts, Latency, ResourceUsage, RunResults, latency_histogram, record_latency};
 use crate::stored_configs::{publish_all, read_back};
 pub use crate::workload::{VerificationLevel, Workload};
 
@@ -34,7 +34,7 @@ pub(crate) const RECONNECT_DELAY: Duration = Duration::from_millis(20);
 
 /// Parameters of a load test.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct LoadPlan {
     /// Name of the server, for the report.
     pub name: String,
     /// `host:port` of each node. The connections are distributed over all nodes.
@@ -65,7 +65,7 @@ pub struct Plan {
 
 /// Data shared by all connections.
 struct RunContext {
-    plan: Plan,
+    plan: LoadPlan,
     addresses: Vec<SocketAddr>,
     contents: ContentGenerator,
     /// True during the measurement phase. Latencies and counts are recorded only then.
@@ -78,7 +78,7 @@ struct RunContext {
 struct ConnectionStats {
     histogram: Histogram<u64>,
     operations: u64,
-    errors: Errors,
+    errors: ErrorCounts,
     /// Last acknowledged version of each of the connection's own keys; 0 for none.
     acknowledged: Vec<u32>,
     /// State of the naming workload, including the instances that this connection registered.
@@ -89,14 +89,14 @@ struct ConnectionStats {
 
 /// Performs the run and returns its results. Fails only if the run is not possible at all. Wrong and missing responses
 /// are counted in [`RunResults::errors`].
-pub async fn run(plan: Plan) -> anyhow::Result<RunResults> {
+pub async fn run(plan: LoadPlan) -> anyhow::Result<RunResults> {
     let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     if plan.workload.is_read() && plan.check == VerificationLevel::Content {
         publish_all(&plan, &addresses, &contents).await?;
     }
     if plan.workload.is_grpc() {
-        grpc::wait_until_open(&addresses).await?;
+        grpc::wait_for_grpc_ports(&addresses).await?;
     }
     // The prefilled instances exist only as long as their connections, so those are kept until the end.
     let _prepared = match plan.workload.is_naming() {
@@ -130,7 +130,7 @@ pub async fn run(plan: Plan) -> anyhow::Result<RunResults> {
     for client in clients {
         tallies.push(client.await.context("a connection's task")?);
     }
-    let mut lost = Errors::default();
+    let mut lost = ErrorCounts::default();
     if shared.plan.workload.is_write() && shared.plan.check == VerificationLevel::Content {
         let acknowledged = acknowledged_versions(&shared.plan, &tallies);
         lost = read_back(&shared.plan, &shared.addresses, &shared.contents, &acknowledged).await?;
@@ -163,11 +163,11 @@ pub(crate) fn resolve_addresses(addresses: &[String]) -> anyhow::Result<Vec<Sock
 }
 
 /// Last acknowledged version of each written key, if it is known.
-fn acknowledged_versions(plan: &Plan, tallies: &[ConnectionStats]) -> Vec<(u32, u32)> {
+fn acknowledged_versions(plan: &LoadPlan, tallies: &[ConnectionStats]) -> Vec<(u32, u32)> {
     let of_one = |(number, tally): (usize, &ConnectionStats)| -> Vec<(u32, u32)> {
         let versions = (0..).zip(&tally.acknowledged);
         versions
-            .map(|(place, version)| (own_key(plan, number, place), *version))
+            .map(|(place, version)| (connection_key(plan, number, place), *version))
             .collect()
     };
     let all = tallies.iter().enumerate().flat_map(of_one);
@@ -212,10 +212,10 @@ fn build_results(
     tallies: &[ConnectionStats],
     seconds: f64,
     spent: ResourceUsage,
-    lost: Errors,
+    lost: ErrorCounts,
 ) -> RunResults {
-    let mut all = histogram();
-    let mut errors = Errors::default();
+    let mut all = latency_histogram();
+    let mut errors = ErrorCounts::default();
     let mut operations = 0;
     for tally in tallies {
         all.add(&tally.histogram)
@@ -273,7 +273,7 @@ struct Client {
 impl Client {
     fn new(shared: Arc<RunContext>, number: usize) -> Self {
         let node = number % shared.addresses.len();
-        let ring = own_key_count(&shared.plan, number);
+        let ring = connection_key_count(&shared.plan, number);
         Self {
             number,
             connection: None,
@@ -285,9 +285,9 @@ impl Client {
             form: Vec::new(),
             content: Vec::new(),
             stats: ConnectionStats {
-                histogram: histogram(),
+                histogram: latency_histogram(),
                 operations: 0,
-                errors: Errors::default(),
+                errors: ErrorCounts::default(),
                 acknowledged: vec![0; ring],
                 naming: NamingClientState::new(&shared.plan, number, &shared.plan.addresses[node]),
                 grpc: None,
@@ -298,7 +298,7 @@ impl Client {
     }
 
     async fn run(mut self) -> ConnectionStats {
-        while let Some(due) = self.next_due().await {
+        while let Some(due) = self.wait_until_request_due().await {
             let (key, version) = self.choose_key_and_version();
             self.operations_started = self.operations_started.wrapping_add(1);
             let outcome = match timeout(REQUEST_TIMEOUT, self.send_once(key, version)).await {
@@ -323,7 +323,7 @@ impl Client {
     /// connection is idle at that time, it sends immediately, and the latency is measured from the send, which excludes
     /// timer inaccuracy of up to 1 ms. If the connection is still waiting for a response, it sends later, and the
     /// latency is measured from when the request was due.
-    async fn next_due(&mut self) -> Option<Instant> {
+    async fn wait_until_request_due(&mut self) -> Option<Instant> {
         let now = Instant::now();
         let Some(rate) = self.shared.plan.rate else {
             return (now < self.shared.end).then_some(now);
@@ -350,7 +350,7 @@ impl Client {
             Workload::Write | Workload::GrpcWrite => {
                 let ring = u32::try_from(self.stats.acknowledged.len()).unwrap_or(1).max(1);
                 (
-                    own_key(&self.shared.plan, self.number, self.operations_started % ring),
+                    connection_key(&self.shared.plan, self.number, self.operations_started % ring),
                     self.operations_started / ring + 1,
                 )
             }
@@ -465,7 +465,7 @@ impl Client {
                     (self.operations_started as usize).wrapping_sub(1) % self.stats.acknowledged.len();
                 self.stats.acknowledged[place] = 0;
                 let broken = matches!(problem, OperationError::Broken(_));
-                problem.record_in(&mut self.stats.errors);
+                problem.add_to_counts(&mut self.stats.errors);
                 if broken {
                     self.disconnect();
                     sleep(RECONNECT_DELAY).await;
@@ -493,7 +493,7 @@ impl std::fmt::Display for OperationError {
 }
 
 impl OperationError {
-    fn record_in(self, errors: &mut Errors) {
+    fn add_to_counts(self, errors: &mut ErrorCounts) {
         let (counter, words) = match self {
             Self::Refused(words) => (&mut errors.refused, words),
             Self::Wrong(words) => (&mut errors.wrong, words),
@@ -529,7 +529,7 @@ pub(crate) fn check_response(status: u16, body: &[u8], right: bool) -> Result<()
 
 /// Number of keys that connection `number` writes round-robin: an equal fraction of all keys, and at least
 /// one.
-fn own_key_count(plan: &Plan, number: usize) -> usize {
+fn connection_key_count(plan: &LoadPlan, number: usize) -> usize {
     let keys = plan.keys.max(1) as usize;
     let connections = plan.connections.max(1);
     if number < keys % connections {
@@ -541,7 +541,7 @@ fn own_key_count(plan: &Plan, number: usize) -> usize {
 
 /// The `place`-th key of connection `number`. No key belongs to two connections. If there are fewer keys than
 /// connections, the remaining connections get keys above `plan.keys`.
-fn own_key(plan: &Plan, number: usize, place: u32) -> u32 {
+fn connection_key(plan: &LoadPlan, number: usize, place: u32) -> u32 {
     let connections = u32::try_from(plan.connections.max(1)).unwrap_or(u32::MAX);
     place
         .wrapping_mul(connections)
@@ -551,7 +551,7 @@ fn own_key(plan: &Plan, number: usize, place: u32) -> u32 {
 /// Group of all configs in load tests. It distinguishes them from real ones, so that they can be removed.
 pub(crate) const GROUP: &str = "loadtest";
 
-pub(crate) fn data_id(plan: &Plan, key: u32) -> String {
+pub(crate) fn data_id(plan: &LoadPlan, key: u32) -> String {
     match plan.workload.is_write() {
         true => format!("load.write.{:x}.{key}", plan.seed),
         false => format!("load.read.{:x}.{}.{key}", plan.seed, plan.size),
@@ -562,24 +562,24 @@ pub(crate) fn publish_request(
     request: &mut Vec<u8>,
     form: &mut Vec<u8>,
     authority: &str,
-    plan: &Plan,
+    plan: &LoadPlan,
     key: u32,
     content: &[u8],
 ) {
     form.clear();
-    push_pair(form, "dataId", data_id(plan, key).as_bytes());
-    push_pair(form, "group", GROUP.as_bytes());
-    push_pair(form, "content", content);
+    append_form_field(form, "dataId", data_id(plan, key).as_bytes());
+    append_form_field(form, "group", GROUP.as_bytes());
+    append_form_field(form, "content", content);
     write_form(request, "POST", authority, CONFIGS_PATH, form);
 }
 
-pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &Plan, key: u32) {
+pub(crate) fn get_request(request: &mut Vec<u8>, authority: &str, plan: &LoadPlan, key: u32) {
     let query = encode_form(&[("dataId", &data_id(plan, key)), ("group", GROUP)]);
     write_request(request, "GET", authority, &format!("{CONFIGS_PATH}?{query}"));
 }
 
 #[cfg(test)]
-impl Plan {
+impl LoadPlan {
     pub(crate) fn for_test(workload: Workload, connections: usize, keys: u32) -> Self {
         Self {
             name: "test".into(),
@@ -606,10 +606,10 @@ mod tests {
     #[test]
     fn connections_write_disjoint_keys() {
         for (connections, keys) in [(1, 1), (3, 10), (32, 1000), (7, 7), (8, 3)] {
-            let plan = Plan::for_test(Workload::Write, connections, keys);
+            let plan = LoadPlan::for_test(Workload::Write, connections, keys);
             let mut all: Vec<u32> = (0..connections)
-                .flat_map(|number| (0..own_key_count(&plan, number)).map(move |place| (number, place)))
-                .map(|(number, place)| own_key(&plan, number, u32::try_from(place).expect("small")))
+                .flat_map(|number| (0..connection_key_count(&plan, number)).map(move |place| (number, place)))
+                .map(|(number, place)| connection_key(&plan, number, u32::try_from(place).expect("small")))
                 .collect();
             all.sort_unstable();
             let expected = u32::try_from(connections).expect("small").max(keys);

@@ -17,7 +17,7 @@ pub(crate) struct Summary {
 
 impl Summary {
     /// Summarizes the values, ignoring NaN. Returns `None` if there are none.
-    pub(crate) fn of(values: impl IntoIterator<Item = f64>) -> Option<Self> {
+    pub(crate) fn from_values(values: impl IntoIterator<Item = f64>) -> Option<Self> {
         let mut values: Vec<f64> = values.into_iter().filter(|value| !value.is_nan()).collect();
         values.sort_by(f64::total_cmp);
         let (min, max, count) = (*values.first()?, *values.last()?, values.len());
@@ -33,7 +33,7 @@ impl Summary {
 
 /// Returns the median, or `None` if there are no values.
 pub(crate) fn median(values: impl IntoIterator<Item = f64>) -> Option<f64> {
-    Summary::of(values).map(|summary| summary.median)
+    Summary::from_values(values).map(|summary| summary.median)
 }
 
 /// Returns true if the latest rates are close to the ones before them.
@@ -63,7 +63,7 @@ mod tests {
             max: 90.0,
             count: 3,
         };
-        assert_eq!(Summary::of([90.0, 1.0, f64::NAN, 2.0]), Some(expected));
+        assert_eq!(Summary::from_values([90.0, 1.0, f64::NAN, 2.0]), Some(expected));
         assert_eq!(median([4.0, 1.0, 2.0, 9.0]), Some(3.0));
         assert_eq!(median([]), None);
     }

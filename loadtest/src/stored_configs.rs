@@ -7,9 +7,9 @@ use tokio::time::{Instant, sleep, timeout};
 
 use crate::content::ContentGenerator;
 use crate::http::Connection;
-use crate::results::Errors;
+use crate::results::ErrorCounts;
 use crate::run::{
-    CATCH_UP_TIMEOUT, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,
+    CATCH_UP_TIMEOUT, LoadPlan, RECONNECT_DELAY, REQUEST_TIMEOUT, data_id, get_request, publish_request,
 };
 
 /// Number of connections that publish or verify the configs.
@@ -17,7 +17,7 @@ const SETUP_CONNECTIONS: usize = 32;
 
 /// Publishes version 0 of every key, and waits until every address returns the last published configs.
 pub(crate) async fn publish_all(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     contents: &ContentGenerator,
 ) -> anyhow::Result<()> {
@@ -41,7 +41,7 @@ pub(crate) async fn publish_all(
 
 /// Publishes one version of these keys over several connections.
 pub async fn publish(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     contents: &ContentGenerator,
     keys: &[u32],
@@ -87,12 +87,12 @@ pub async fn publish(
 /// Checks that every address returns the last acknowledged version of every key. `versions` contains (key, version)
 /// pairs.
 pub(crate) async fn read_back(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     contents: &ContentGenerator,
     acknowledged: &[(u32, u32)],
-) -> anyhow::Result<Errors> {
-    let mut errors = Errors::default();
+) -> anyhow::Result<ErrorCounts> {
+    let mut errors = ErrorCounts::default();
     for address in addresses {
         let lost = (0..SETUP_CONNECTIONS).map(|helper| async move {
             let mut missing = Vec::new();
@@ -121,7 +121,7 @@ pub(crate) async fn read_back(
 
 /// True if the address returns this version of this key within [`CATCH_UP_TIMEOUT`].
 async fn wait_for_version(
-    plan: &Plan,
+    plan: &LoadPlan,
     contents: &ContentGenerator,
     address: SocketAddr,
     connection: &mut Connection,

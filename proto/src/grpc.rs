@@ -43,7 +43,7 @@ pub enum FrameError {
 
 /// Prepends the five-byte prefix to an uncompressed message.
 #[must_use]
-pub fn frame(message: &[u8]) -> Bytes {
+pub fn encode_frame(message: &[u8]) -> Bytes {
     let length = u32::try_from(message.len()).expect("the message length fits in u32");
     let mut bytes = BytesMut::with_capacity(PREFIX_BYTES + message.len());
     bytes.extend_from_slice(&[0]);
@@ -132,20 +132,20 @@ impl FrameDecoder {
     fn decode_frame(&mut self) -> Result<Option<Frame>, FrameError> {
         if self.partial.is_empty() {
             let Some((compressed, length)) = parse_prefix(&self.rest, self.message_bytes_max)? else {
-                return Ok(self.fill_partial(PREFIX_BYTES));
+                return Ok(self.fill_partial_message(PREFIX_BYTES));
             };
             if self.rest.len() < PREFIX_BYTES + length {
-                return Ok(self.fill_partial(PREFIX_BYTES + length));
+                return Ok(self.fill_partial_message(PREFIX_BYTES + length));
             }
             self.rest.advance(PREFIX_BYTES);
             let message = self.rest.split_to(length);
             return Ok(Some(Frame { compressed, message }));
         }
-        self.fill_partial(PREFIX_BYTES);
+        self.fill_partial_message(PREFIX_BYTES);
         let Some((compressed, length)) = parse_prefix(&self.partial, self.message_bytes_max)? else {
             return Ok(None);
         };
-        self.fill_partial(PREFIX_BYTES + length);
+        self.fill_partial_message(PREFIX_BYTES + length);
         if self.partial.len() < PREFIX_BYTES + length {
             return Ok(None);
         }
@@ -155,7 +155,7 @@ impl FrameDecoder {
     }
 
     /// Moves bytes from `rest` to `partial` until `partial` has `wanted` bytes, or `rest` is empty.
-    fn fill_partial(&mut self, wanted: usize) -> Option<Frame> {
+    fn fill_partial_message(&mut self, wanted: usize) -> Option<Frame> {
         let missing = wanted.saturating_sub(self.partial.len());
         let taken = self.rest.split_to(missing.min(self.rest.len()));
         if !taken.is_empty() {

@@ -22,7 +22,7 @@ const HEADER: &str =
 fn checked_in_code_matches_proto_files() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR"));
     let dir = root.join("src/generated");
-    let fresh = generate(root);
+    let fresh = generate_rust_code(root);
     if std::env::var_os("REWRITE").is_some() {
         fs::create_dir_all(&dir).expect("create the folder");
         for stale in rust_files(&dir).keys().filter(|name| !fresh.contains_key(*name)) {
@@ -49,7 +49,7 @@ fn checked_in_code_matches_proto_files() {
 }
 
 /// Generates the code for all `.proto` files, as a map from file name to content.
-fn generate(root: &Path) -> BTreeMap<String, String> {
+fn generate_rust_code(root: &Path) -> BTreeMap<String, String> {
     let protos = proto_files(root);
     let descriptors = protox::compile(&protos, [root]).expect("the .proto files compile");
     let out = tempfile::tempdir().expect("a temporary folder");

@@ -2,7 +2,7 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, frame};
+use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, encode_frame};
 use proto::nacos::{self, HEADERS_MAX, Payload, PayloadError, Response, config, naming, remote, wire};
 
 /// The expected encoding of a health check, derived from the protobuf field numbers alone.
@@ -177,7 +177,7 @@ fn invalid_payloads_are_rejected() {
 #[test]
 fn frames_decode_at_any_chunk_boundary() {
     let messages: [&[u8]; 4] = [b"", b"one", &[7; 300], b"x"];
-    let stream: Vec<u8> = messages.iter().flat_map(|message| frame(message)).collect();
+    let stream: Vec<u8> = messages.iter().flat_map(|message| encode_frame(message)).collect();
     for size in 1..=stream.len() {
         let mut decoder = FrameDecoder::default();
         let mut cut = Vec::new();
@@ -207,7 +207,7 @@ fn chunks_can_accumulate_before_decoding() {
 
 #[test]
 fn single_chunk_frame_is_not_copied() {
-    let whole = frame(&[7; 300]);
+    let whole = encode_frame(&[7; 300]);
     let mut decoder = FrameDecoder::default();
     decoder.push(whole.clone());
     let cut = decoder.next_frame().expect("a frame").expect("whole").message;
@@ -224,7 +224,7 @@ fn error_is_sticky_and_stops_buffering() {
     let mut decoder = FrameDecoder::default();
     decoder.push(Bytes::from_static(b"GET / HTTP/1.1"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
-    decoder.push(frame(b"good"));
+    decoder.push(encode_frame(b"good"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
     assert!(!decoder.is_between_messages());
 }

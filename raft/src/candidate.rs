@@ -6,7 +6,7 @@ use crate::bugs::Bug;
 use crate::core::Core;
 use crate::message::{Body, VoteReply, VoteRequest};
 use crate::quorum::VoteTally;
-use crate::role::Timer;
+use crate::role::ElectionTimer;
 use crate::types::{NodeId, Term, Token};
 
 /// State of a candidate.
@@ -21,7 +21,7 @@ pub(crate) struct Candidate {
     /// Sequence number of the disk write that persists the node's own vote. The vote counts only after this write (see
     /// `Bug::R1`).
     own_vote: Option<Token>,
-    timer: Timer,
+    timer: ElectionTimer,
 }
 
 impl Candidate {
@@ -42,7 +42,7 @@ impl Candidate {
             requested_term,
             votes: BTreeMap::from([(core.id(), true)]),
             own_vote: None,
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         }
     }
 
@@ -69,7 +69,7 @@ impl Candidate {
             requested_term: core.term,
             votes: BTreeMap::new(),
             own_vote: Some(core.writes.next_token()),
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         };
         if is_early {
             candidate.own_vote = None;

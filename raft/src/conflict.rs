@@ -73,7 +73,7 @@ impl Core {
     /// Checks whether an entry committed by the leader conflicts with this log. Returns the index, the local term and
     /// the leader's term.
     fn find_term_conflict(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
-        let base = self.log.base().id;
+        let base = self.log.compaction_point().id;
         if theirs.index < base.index {
             // Terms never decrease along a log, so the leader's log cannot contain this node's last compacted entry
             // either.
@@ -90,7 +90,7 @@ impl Core {
             .iter()
             .find(|entry| !self.log.contains_entry(entry.id))?;
         let before = first.index().prev();
-        if before > self.committed || before < self.log.base().id.index {
+        if before > self.committed || before < self.log.compaction_point().id.index {
             return None;
         }
         let (own, term) = (self.log.checksum(before)?, self.log.term(before)?);

@@ -93,7 +93,7 @@ pub(crate) struct Core {
     /// Highest index replicated to all members, as last reported by the leader.
     pub(crate) min_match_index: Index,
     /// Purpose of each pending read from disk.
-    pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
+    pub(crate) loads: BTreeMap<LoadId, DiskReadPurpose>,
     pub(crate) next_load: LoadId,
     /// Proposals collected since the last `take_effects` call, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
@@ -119,7 +119,7 @@ pub(crate) struct PendingSnapshot {
 
 /// Purpose of a read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LoadPurpose {
+pub(crate) enum DiskReadPurpose {
     /// Entries to apply.
     Apply,
     /// Log entries to replicate to this peer.
@@ -247,7 +247,7 @@ impl Core {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn request_disk_read(&mut self, purpose: LoadPurpose, target: LoadTarget) -> LoadId {
+    pub(crate) fn request_disk_read(&mut self, purpose: DiskReadPurpose, target: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
@@ -317,7 +317,7 @@ impl Core {
     /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to_snapshot(&mut self, meta: &SnapshotMeta) {
         // Committed entries are included in the snapshot. Uncommitted entries no longer count as durable.
-        let promised = self.log.durable().min(self.committed);
+        let promised = self.log.durable_index().min(self.committed);
         self.writes.truncate_from(self.committed.next());
         self.log.reset(
             LogBase {
@@ -359,22 +359,22 @@ impl Core {
         let durable = if self.is_bug_injected(Bug::R46) {
             self.log.last().index
         } else {
-            self.log.durable()
+            self.log.durable_index()
         };
         let end = self.committed.min(durable);
         while self.applying < end {
-            let Some(room) = self.apply_budget() else { return };
+            let Some(room) = self.remaining_apply_bytes() else { return };
             let next = self.applying.next();
             match self.log.cached_entries(next, end.next(), room) {
                 Some(entries) => self.emit_entries_to_apply(entries),
                 None if self.now < self.apply_paused_until => return,
                 None => {
-                    let stop = self.log.first_cached().min(end.next());
+                    let stop = self.log.first_cached_index().min(end.next());
                     let what = LoadTarget::Entries {
                         range: next..stop,
                         bytes_max: room,
                     };
-                    self.apply_load = Some(self.request_disk_read(LoadPurpose::Apply, what));
+                    self.apply_load = Some(self.request_disk_read(DiskReadPurpose::Apply, what));
                     return;
                 }
             }
@@ -382,7 +382,7 @@ impl Core {
     }
 
     /// Handles committed entries that were loaded from disk to be applied.
-    pub(crate) fn on_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
+    pub(crate) fn on_entries_to_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
         if self.apply_load != Some(id) {
             return;
         }
@@ -400,7 +400,7 @@ impl Core {
     }
 
     /// Remaining budget for entries to apply, in bytes; `None` if the limit is reached.
-    fn apply_budget(&self) -> Option<usize> {
+    fn remaining_apply_bytes(&self) -> Option<usize> {
         let room = self
             .config
             .unapplied_bytes_max
@@ -484,18 +484,18 @@ impl Core {
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
     pub(crate) fn compact(&mut self, limit: Index) {
-        let limit = limit.min(self.applied).min(self.log.durable());
-        if self.is_installing() || self.pending_compaction.is_some() || limit <= self.log.base().id.index {
+        let limit = limit.min(self.applied).min(self.log.durable_index());
+        if self.is_installing() || self.pending_compaction.is_some() || limit <= self.log.compaction_point().id.index {
             return;
         }
         let retained = self.config.retained_bytes_max;
-        let cut = if self.log.base().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
+        let cut = if self.log.compaction_point().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
             let needed_by_none = limit.min(self.min_match_index);
             self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
             self.log.compaction_index(limit, retained + retained / 4)
         };
-        if cut <= self.log.base().id.index {
+        if cut <= self.log.compaction_point().id.index {
             return;
         }
         let term = self
@@ -510,7 +510,7 @@ impl Core {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.pending_compaction = Some((self.request_disk_read(LoadPurpose::Compaction, what), id));
+                self.pending_compaction = Some((self.request_disk_read(DiskReadPurpose::Compaction, what), id));
             }
         }
     }
@@ -524,7 +524,7 @@ impl Core {
             return;
         };
         let Some(entry) = entries.first() else { return };
-        let is_due = cut.index > self.log.base().id.index && !self.is_installing();
+        let is_due = cut.index > self.log.compaction_point().id.index && !self.is_installing();
         if is_due && entry.id == cut && self.log.contains_entry(cut) && entry.is_intact() {
             self.compact_log_to(LogBase {
                 id: cut,

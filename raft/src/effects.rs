@@ -32,7 +32,7 @@ pub struct Effects {
     /// get its response from the state machine.
     pub outcomes: Vec<ProposalOutcome>,
     /// A snapshot to create or to install.
-    pub snapshot: Option<SnapshotWork>,
+    pub snapshot: Option<SnapshotTask>,
     /// Set when the term, the role or the known leader has changed.
     pub role: Option<RoleChange>,
     /// Set when the current membership has changed, because a membership entry was appended or truncated.
@@ -121,7 +121,7 @@ pub struct ReadOutcome {
 
 /// A snapshot task for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SnapshotWork {
+pub enum SnapshotTask {
     /// A member needs entries that are no longer in the log. Create a snapshot at the current applied index and respond
     /// with [`crate::Input::SnapshotCreated`].
     Create {

@@ -10,7 +10,7 @@ use crate::message::{
     VoteReply, VoteRequest,
 };
 use crate::replication::LOW_SPACE_BATCH_BYTES_MAX;
-use crate::role::Timer;
+use crate::role::ElectionTimer;
 use crate::types::{DiskSpaceLevel, Index, NodeId};
 
 /// State of a follower or learner.
@@ -19,14 +19,14 @@ pub(crate) struct Follower {
     /// The leader of the term, if it is known.
     pub(crate) leader: Option<NodeId>,
     /// Election timer. Reset by messages from the leader and by granting a vote.
-    pub(crate) timer: Timer,
+    pub(crate) timer: ElectionTimer,
 }
 
 impl Follower {
     pub(crate) fn new(core: &mut Core, leader: Option<NodeId>) -> Follower {
         Follower {
             leader,
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         }
     }
 
@@ -100,7 +100,7 @@ impl Core {
             return;
         };
         let end = Index(append.previous.index.0 + append.entries.len() as u64);
-        let (base, is_empty) = (self.log.base().id.index, append.entries.is_empty());
+        let (base, is_empty) = (self.log.compaction_point().id.index, append.entries.is_empty());
         if self.detect_conflict(from, &append) {
             return;
         }
@@ -204,7 +204,7 @@ impl Core {
     fn acknowledge_entries(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
-        if matched <= self.log.durable() || self.is_bug_injected(Bug::R2) {
+        if matched <= self.log.durable_index() || self.is_bug_injected(Bug::R2) {
             self.reply(to, reply);
         } else {
             self.send_after_persist(to, reply);
@@ -225,7 +225,7 @@ impl Core {
         if self.suspicion.is_none() {
             self.advance_commit_index(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
-        let durable = self.log.durable();
+        let durable = self.log.durable_index();
         self.reply(
             from,
             Body::HeartbeatReply(HeartbeatReply {
@@ -319,7 +319,7 @@ impl Core {
     }
 
     /// Retries read index requests that may have been lost, and rejects reads that have timed out.
-    pub(crate) fn tick_reads(&mut self) {
+    pub(crate) fn retry_or_expire_reads(&mut self) {
         if self.forwarded_reads.count() == 0 {
             return;
         }

@@ -43,7 +43,7 @@ impl Leader {
         let has_work = self.transfer.is_some()
             || self.uncommitted_bytes() > 0
             || self.reads.has_queued_reads()
-            || self.reads.has_rounds();
+            || self.reads.has_inflight_rounds();
         if has_work {
             return 0;
         }

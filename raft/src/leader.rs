@@ -12,9 +12,9 @@ use crate::inflight::EntrySizeQueue;
 use crate::membership::{Change, Configuration};
 use crate::message::{
     AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
-    SuspicionCleared,
+    DataLossRepaired,
 };
-use crate::progress::{Progress, ReplicationMode, StaleAckBugs};
+use crate::progress::{Progress, ReplicationMode, InjectedStaleAckBugs};
 use crate::read::{LeaderReads, PendingRead};
 use crate::transfer::Transfer;
 use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};
@@ -103,12 +103,12 @@ impl Leader {
         }
         self.tick_transfer(core);
         self.tick_snapshots(core);
-        self.tick_reads(core);
+        self.expire_reads(core);
         self.check_quorum(core);
     }
 
     /// Rejects reads that timed out waiting for a heartbeat round. They are safe to retry.
-    fn tick_reads(&mut self, core: &mut Core) {
+    fn expire_reads(&mut self, core: &mut Core) {
         let late = self
             .reads
             .take_expired(core.now, 2 * u64::from(core.config.election_ticks));
@@ -156,12 +156,12 @@ impl Leader {
 
     /// Appends the proposals that can be accepted. Rejections are sent to `from`, or reported to local clients.
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
-        let ample = self.space_rejection(core, false);
-        let scarce = self.space_rejection(core, true);
+        let ample = self.low_disk_space_error(core, false);
+        let scarce = self.low_disk_space_error(core, true);
         let mut rejected = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
-            let rejection = self.proposal_rejection(core, &proposal, space);
+            let rejection = self.proposal_rejection_reason(core, &proposal, space);
             match (rejection, from) {
                 (Some(rejection), Some(_)) => {
                     rejected.push(ProposalOutcome {
@@ -183,7 +183,7 @@ impl Leader {
         }
     }
 
-    fn proposal_rejection(
+    fn proposal_rejection_reason(
         &self,
         core: &Core,
         proposal: &Proposal,
@@ -207,7 +207,7 @@ impl Leader {
 
     /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
     /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
-    fn space_rejection(&self, core: &Core, essential: bool) -> Option<Refusal> {
+    fn low_disk_space_error(&self, core: &Core, essential: bool) -> Option<Refusal> {
         let takes = |space: DiskSpaceLevel| match space {
             DiskSpaceLevel::Ample => true,
             DiskSpaceLevel::Low => essential,
@@ -238,7 +238,7 @@ impl Leader {
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
-        if let Some(rejection) = self.change_rejection(core) {
+        if let Some(rejection) = self.membership_change_error(core) {
             return Err(rejection);
         }
         Ok(self.append_configuration(core, next))
@@ -247,7 +247,7 @@ impl Leader {
     /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new
     /// leader, which does not know the commit index yet, could start a change that overlaps with a change of
     /// the previous leader (Ongaro's note of 2015; see `Bug::R4`, `Bug::R5`).
-    fn change_rejection(&self, core: &Core) -> Option<Refusal> {
+    fn membership_change_error(&self, core: &Core) -> Option<Refusal> {
         if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
         }
@@ -258,7 +258,7 @@ impl Leader {
         if is_pending && !core.is_bug_injected(Bug::R5) {
             return Some(Refusal::ChangeInProgress);
         }
-        self.space_rejection(core, true)
+        self.low_disk_space_error(core, true)
     }
 
     /// Appends a configuration, which takes effect immediately.
@@ -283,7 +283,7 @@ impl Leader {
             self.maybe_commit(core);
             return;
         }
-        if self.change_rejection(core).is_some() {
+        if self.membership_change_error(core).is_some() {
             return;
         }
         let is_ready = |id: &NodeId| {
@@ -317,7 +317,7 @@ impl Leader {
         if sender.boot < peer.boot {
             return;
         }
-        let belief = StaleAckBugs {
+        let belief = InjectedStaleAckBugs {
             in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
             in_suspects: core.is_bug_injected(Bug::R44),
         };
@@ -367,7 +367,7 @@ impl Leader {
         match &peer.mode {
             ReplicationMode::Probe { .. } => peer.become_replicate(),
             ReplicationMode::Replicate => {}
-            ReplicationMode::Snapshot(_) if peer.matched >= core.log.base().id.index => {
+            ReplicationMode::Snapshot(_) if peer.matched >= core.log.compaction_point().id.index => {
                 peer.become_replicate()
             }
             ReplicationMode::Snapshot(_) => {}
@@ -381,13 +381,13 @@ impl Leader {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.update_catch_up_round(last, core.now, core.config.election_ticks);
         }
-        self.maybe_clear_suspicion(core, id);
+        self.maybe_clear_data_loss_flag(core, id);
         self.maybe_commit(core);
     }
 
     /// Notifies a suspect peer (one with possible data loss) that it counts towards quorums again, once its log
     /// contains everything it could have acknowledged. Repeated until the peer's messages confirm it.
-    fn maybe_clear_suspicion(&mut self, core: &mut Core, id: NodeId) {
+    fn maybe_clear_data_loss_flag(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
@@ -395,7 +395,7 @@ impl Leader {
             let boot = peer.boot;
             core.send(
                 id,
-                Body::Cleared(SuspicionCleared {
+                Body::Cleared(DataLossRepaired {
                     suspicion: suspect.since,
                     boot,
                 }),
@@ -410,7 +410,7 @@ impl Leader {
         let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index
         } else {
-            core.log.durable()
+            core.log.durable_index()
         };
         let matched = |id: NodeId| {
             if id == core.id() {
@@ -495,7 +495,7 @@ impl Leader {
         respond_to_reads(core, rejected, Err(Refusal::Overloaded));
     }
 
-    fn start_reads(&mut self, core: &mut Core) {
+    fn start_read_index_round(&mut self, core: &mut Core) {
         if core.is_bug_injected(Bug::R9) && self.reads.has_queued_reads() {
             self.round += 1;
             self.reads.start_round(self.round, core.committed);
@@ -516,14 +516,14 @@ impl Leader {
     }
 
     fn serve_reads(&mut self, core: &mut Core) {
-        if !self.reads.has_rounds() {
+        if !self.reads.has_inflight_rounds() {
             return;
         }
         let echoed = |id: NodeId| {
             if id == core.id() {
                 self.round
             } else {
-                self.peers.get(&id).map_or(0, Progress::quorum_heartbeat_round)
+                self.peers.get(&id).map_or(0, Progress::acked_round_for_quorum)
             }
         };
         if let Some(agreed) = core.configuration().quorum_value(echoed) {
@@ -540,10 +540,10 @@ impl Leader {
     // --- end of a step batch, and stepping down -----------------------------------------------
 
     /// Performs the leader's work, such as replication, that is deferred until the end of a batch of inputs.
-    pub(crate) fn finish_step_batch(&mut self, core: &mut Core) {
+    pub(crate) fn finish_input_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);
-        self.start_reads(core);
+        self.start_read_index_round(core);
         self.replicate(core);
     }
 

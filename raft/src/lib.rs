@@ -180,7 +180,7 @@ pub use bugs::Bug;
 pub use config::Config;
 pub use conflict::Conflict;
 pub use effects::{
-    ChunkWrite, Effects, LoadRequest, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
+    ChunkWrite, Effects, LoadRequest, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotTask,
 };
 pub use entry::{Entry, EntryKind};
 pub use error::{ConfigError, Refusal};
@@ -188,7 +188,7 @@ pub use input::{Input, LoadResult};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
     AcknowledgedEntry, Append, AppendReply, Body, Heartbeat, HeartbeatReply, Message, Proposal,
-    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, SuspicionCleared,
+    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, DataLossRepaired,
     VoteReply, VoteRequest,
 };
 pub use node::Raft;

@@ -87,7 +87,7 @@ impl Log {
         }
     }
 
-    pub(crate) fn base(&self) -> LogBase {
+    pub(crate) fn compaction_point(&self) -> LogBase {
         self.base
     }
 
@@ -95,12 +95,12 @@ impl Log {
         self.last
     }
 
-    pub(crate) fn durable(&self) -> Index {
+    pub(crate) fn durable_index(&self) -> Index {
         self.durable
     }
 
     /// Index of the first entry in memory; the one after the last if there is none.
-    pub(crate) fn first_cached(&self) -> Index {
+    pub(crate) fn first_cached_index(&self) -> Index {
         self.cache.front().map_or(self.last.index.next(), Entry::index)
     }
 
@@ -287,7 +287,7 @@ impl Log {
     }
 
     /// Returns the approximate index after which the log contains `bytes` bytes.
-    pub(crate) fn index_before_last_bytes(&self, bytes: u64) -> Index {
+    pub(crate) fn index_retaining_bytes(&self, bytes: u64) -> Index {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         self.sizes
             .compaction_index(self.last.index, self.last.index, bytes)

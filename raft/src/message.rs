@@ -74,7 +74,7 @@ pub enum Body {
     TimeoutNow,
     /// Clears the receiver's data loss flag, because its log again contains everything it could have
     /// acknowledged.
-    Cleared(SuspicionCleared),
+    Cleared(DataLossRepaired),
 }
 
 /// A candidate's request for a vote.
@@ -242,7 +242,7 @@ pub struct ReadIndexReply {
 /// The leader's confirmation that a node which may have lost data has caught up. Only valid if both restart counters
 /// match the node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SuspicionCleared {
+pub struct DataLossRepaired {
     /// The boot number (restart counter) at which the node detected possible data loss.
     pub suspicion: Boot,
     /// The boot number (restart counter) at which the node caught up.

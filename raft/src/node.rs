@@ -8,7 +8,7 @@ use rand_chacha::rand_core::SeedableRng;
 use crate::bugs::Bug;
 use crate::candidate::Candidate;
 use crate::config::Config;
-use crate::core::{Core, LoadPurpose, TERM_AND_INDEX_MAX};
+use crate::core::{Core, DiskReadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, Refusal};
 use crate::follower::Follower;
@@ -17,12 +17,12 @@ use crate::input::{Input, LoadResult};
 use crate::leader::Leader;
 use crate::log::Log;
 use crate::membership::{Change, Configuration, Memberships};
-use crate::message::{Body, Message, Proposal, ReadIndexReply, SuspicionCleared, VoteReply};
+use crate::message::{Body, Message, Proposal, ReadIndexReply, DataLossRepaired, VoteReply};
 use crate::progress::ReplicationMode;
 use crate::quorum::VoteTally;
 use crate::read::{ForwardedReads, PendingRead};
 use crate::recovered::{Identity, RecoveredState};
-use crate::role::{Role, Timer};
+use crate::role::{Role, ElectionTimer};
 use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Term, Token};
 use crate::writes::WriteTracker;
@@ -107,7 +107,7 @@ impl Raft {
         };
         let role = Role::Follower(Follower {
             leader: None,
-            timer: Timer::new(0),
+            timer: ElectionTimer::new(0),
         });
         let reported = RoleChange {
             term: Term(0),
@@ -146,7 +146,7 @@ impl Raft {
             Input::Persisted(token) => self.on_persisted(token),
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
-            Input::Loaded { id, result } => self.on_loaded(id, result),
+            Input::Loaded { id, result } => self.on_disk_read_completed(id, result),
             Input::SnapshotCreated(meta) => self.core.on_snapshot_created(meta),
             Input::Installed(meta) => self.on_snapshot_installed(&meta),
             Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
@@ -165,7 +165,7 @@ impl Raft {
     pub fn take_effects(&mut self) -> Effects {
         if self.core.is_dirty {
             self.core.is_dirty = false;
-            self.finish_step_batch();
+            self.finish_input_batch();
         }
         std::mem::take(&mut self.core.out)
     }
@@ -193,9 +193,9 @@ impl Raft {
             term: core.term,
             role: now.role,
             leader: now.leader,
-            base: core.log.base().id.index,
+            base: core.log.compaction_point().id.index,
             last: core.log.last().index,
-            durable: core.log.durable(),
+            durable: core.log.durable_index(),
             committed: core.committed,
             applied: core.applied,
             suspicion: core.suspicion,
@@ -228,7 +228,7 @@ impl Raft {
 
     fn on_tick(&mut self) {
         self.core.now += 1;
-        self.core.tick_reads();
+        self.core.retry_or_expire_reads();
         // A compaction may have been deferred because members still needed the entries. Retry it here, since the
         // driver's next compaction request may come much later.
         if self
@@ -480,12 +480,12 @@ impl Raft {
             Body::SnapshotReply(reply) => {
                 self.run_if_leader(|leader, core| leader.on_snapshot_reply(core, from, reply));
             }
-            Body::Forward(proposals) => self.on_forward(from, proposals),
+            Body::Forward(proposals) => self.on_forwarded_proposals(from, proposals),
             Body::ForwardReply(outcomes) => self.core.out.outcomes.extend(outcomes),
             Body::ReadIndex(ids) => self.on_forwarded_reads(from, sender.boot, ids),
             Body::ReadIndexReply(reply) => self.core.on_read_index_reply(reply),
             Body::TimeoutNow => self.on_timeout_now(from),
-            Body::Cleared(cleared) => self.on_suspicion_cleared(from, cleared),
+            Body::Cleared(cleared) => self.on_data_loss_repaired(from, cleared),
         }
     }
 
@@ -522,7 +522,7 @@ impl Raft {
         self.count_votes();
     }
 
-    fn on_forward(&mut self, from: NodeId, proposals: Vec<Proposal>) {
+    fn on_forwarded_proposals(&mut self, from: NodeId, proposals: Vec<Proposal>) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.propose(&mut self.core, proposals, Some(from)),
@@ -555,7 +555,7 @@ impl Raft {
 
     /// Handles the leader's confirmation that this node has recovered all entries that it may have
     /// acknowledged. The node counts towards quorums again once it has persisted the confirmation.
-    fn on_suspicion_cleared(&mut self, from: NodeId, cleared: SuspicionCleared) {
+    fn on_data_loss_repaired(&mut self, from: NodeId, cleared: DataLossRepaired) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
             && cleared.boot == self.core.identity.boot;
@@ -625,7 +625,7 @@ impl Raft {
     // --- disk, state machine and network ------------------------------------------------------
 
     fn on_persisted(&mut self, token: Token) {
-        if let Some(index) = self.core.writes.confirm(token) {
+        if let Some(index) = self.core.writes.mark_persisted(token) {
             let index = if self.core.is_bug_injected(Bug::R13) {
                 index.min(self.core.log.last().index)
             } else {
@@ -664,15 +664,15 @@ impl Raft {
         self.core.compact(limit);
     }
 
-    fn on_loaded(&mut self, id: LoadId, result: LoadResult) {
+    fn on_disk_read_completed(&mut self, id: LoadId, result: LoadResult) {
         match self.core.loads.remove(&id) {
             None => {}
-            Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
-            Some(LoadPurpose::Compaction) => self.core.on_compaction_entry_loaded(id, &result),
-            Some(LoadPurpose::Peer(peer)) => {
+            Some(DiskReadPurpose::Apply) => self.core.on_entries_to_apply_loaded(id, result),
+            Some(DiskReadPurpose::Compaction) => self.core.on_compaction_entry_loaded(id, &result),
+            Some(DiskReadPurpose::Peer(peer)) => {
                 self.run_if_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
-            Some(LoadPurpose::Chunk(peer)) => {
+            Some(DiskReadPurpose::Chunk(peer)) => {
                 self.run_if_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
             }
         }
@@ -703,7 +703,7 @@ impl Raft {
 
     /// Assembles the messages and disk writes that result from all inputs since the last call of
     /// [`Raft::take_effects`].
-    fn finish_step_batch(&mut self) {
+    fn finish_input_batch(&mut self) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => {
@@ -711,7 +711,7 @@ impl Raft {
                 if !forwards.is_empty() {
                     role.propose(&mut self.core, forwards, None);
                 }
-                role.finish_step_batch(&mut self.core);
+                role.finish_input_batch(&mut self.core);
                 if role.must_step_down() {
                     role.transfer_on_removal(&mut self.core);
                     self.become_follower(self.core.term, None);

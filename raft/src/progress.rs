@@ -38,7 +38,7 @@ pub(crate) struct Progress {
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
     /// Set while the peer reports that it may have lost acknowledged entries.
-    pub(crate) suspect: Option<SuspectPeerState>,
+    pub(crate) suspect: Option<PeerDataLoss>,
     /// Free space on the peer's disk, according to its last message.
     pub(crate) space: DiskSpaceLevel,
     /// Progress of a learner in catching up with the leader's log.
@@ -65,7 +65,7 @@ pub(crate) enum ReplicationMode {
 /// A peer that may have lost data. It does not count towards a quorum until its log again contains everything it could
 /// have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SuspectPeerState {
+pub(crate) struct PeerDataLoss {
     /// The boot number (restart counter) at which the peer detected possible data loss. Distinguishes one loss from the
     /// next.
     pub(crate) since: Boot,
@@ -78,7 +78,7 @@ pub(crate) struct SuspectPeerState {
 /// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
 /// correct operation (see `Bug::R44`, `Bug::R53`).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StaleAckBugs {
+pub(crate) struct InjectedStaleAckBugs {
     /// Keep relying on acknowledgements after the peer has restarted.
     pub(crate) in_restarts: bool,
     /// Keep relying on acknowledgements after the peer has reported possible data loss.
@@ -136,7 +136,7 @@ impl Progress {
     }
 
     /// The last heartbeat that the peer acknowledged, as counted towards a ReadIndex quorum.
-    pub(crate) fn quorum_heartbeat_round(&self) -> u64 {
+    pub(crate) fn acked_round_for_quorum(&self) -> u64 {
         if self.suspect.is_some() {
             0
         } else {
@@ -149,7 +149,7 @@ impl Progress {
     }
 
     /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
-    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
+    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: InjectedStaleAckBugs) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -157,7 +157,7 @@ impl Progress {
             let is_restart = self.boot > Boot(0);
             self.boot = sender.boot;
             if is_restart {
-                self.require_reconfirmation(belief.in_restarts);
+                self.invalidate_match_index(belief.in_restarts);
             }
         }
         let known = self.suspect.map(|suspect| suspect.since);
@@ -166,18 +166,18 @@ impl Progress {
         }
         self.suspect = sender
             .suspicion
-            .map(|since| SuspectPeerState { since, target: None });
+            .map(|since| PeerDataLoss { since, target: None });
         if self.suspect.is_none() {
             return false;
         }
         // The peer may have lost any of the entries it has acknowledged. Replies from before its restart are ignored
         // from now on, so `matched` only advances on new acknowledgements.
-        self.require_reconfirmation(belief.in_suspects);
+        self.invalidate_match_index(belief.in_suspects);
         true
     }
 
     /// Makes the peer acknowledge its log again, by probing backwards from the last acknowledged entry.
-    fn require_reconfirmation(&mut self, keep_match: bool) {
+    fn invalidate_match_index(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
             self.matched_before_restart = self.matched_before_restart.max(self.matched);

@@ -70,7 +70,7 @@ impl LeaderReads {
         !self.waiting.is_empty()
     }
 
-    pub(crate) fn has_rounds(&self) -> bool {
+    pub(crate) fn has_inflight_rounds(&self) -> bool {
         !self.rounds.is_empty()
     }
 

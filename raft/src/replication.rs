@@ -4,7 +4,7 @@
 //! probed until its match index is known. Then entries are pipelined, within a window. A peer that needs
 //! entries no longer in the log gets a snapshot.
 
-use crate::core::{Core, LoadPurpose};
+use crate::core::{Core, DiskReadPurpose};
 use crate::effects::LoadTarget;
 use crate::entry::Entry;
 use crate::input::LoadResult;
@@ -110,7 +110,7 @@ impl Leader {
             ReplicationMode::Snapshot(_) => return,
             ReplicationMode::Probe { .. } | ReplicationMode::Replicate => {}
         }
-        let meets_at = if hint.index < core.log.base().id.index {
+        let meets_at = if hint.index < core.log.compaction_point().id.index {
             hint.index
         } else {
             core.log.last_possible_match(hint).index
@@ -222,12 +222,12 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
         send_pipelined_entries(core, id, peer, entries, round);
         return true;
     }
-    let stop = core.log.first_cached().min(end);
+    let stop = core.log.first_cached_index().min(end);
     let what = LoadTarget::Entries {
         range: peer.next..stop,
         bytes_max,
     };
-    peer.load = Some(core.request_disk_read(LoadPurpose::Peer(id), what));
+    peer.load = Some(core.request_disk_read(DiskReadPurpose::Peer(id), what));
     false
 }
 

@@ -17,16 +17,16 @@ pub(crate) enum Role {
 
 /// Election timer.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Timer {
+pub(crate) struct ElectionTimer {
     /// Ticks since the last reset.
     pub(crate) elapsed: u32,
     /// Ticks after which the timer expires.
     pub(crate) timeout: u32,
 }
 
-impl Timer {
-    pub(crate) fn new(timeout: u32) -> Timer {
-        Timer { elapsed: 0, timeout }
+impl ElectionTimer {
+    pub(crate) fn new(timeout: u32) -> ElectionTimer {
+        ElectionTimer { elapsed: 0, timeout }
     }
 
     /// Advances the timer by one tick. Returns true when it expires.

@@ -4,7 +4,7 @@
 //!
 //! 1. The chunks are written in order. Each is acknowledged once it is durable.
 //! 2. When the last chunk is durable, the file is complete. Only then is the log reset (`Persist::reset_to`).
-//! 3. When that is durable, the state machine loads the file ([`crate::SnapshotWork::Install`]).
+//! 3. When that is durable, the state machine loads the file ([`crate::SnapshotTask::Install`]).
 //! 4. Then the leader is notified, and applying continues.
 //!
 //! If the log were reset earlier, a crash could leave a log that begins after a state which no longer exists anywhere.
@@ -15,7 +15,7 @@ use bytes::{Bytes, BytesMut};
 
 use crate::bugs::Bug;
 use crate::core::Core;
-use crate::effects::{ChunkWrite, SnapshotWork};
+use crate::effects::{ChunkWrite, SnapshotTask};
 use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
 use crate::types::{DiskSpaceLevel, NodeId, Token};
 
@@ -168,7 +168,7 @@ impl Core {
                 let meta = receiving.meta.clone();
                 self.set_install_stage(InstallStage::Installing);
                 self.pending_snapshot = None;
-                self.out.snapshot = Some(SnapshotWork::Install(meta));
+                self.out.snapshot = Some(SnapshotTask::Install(meta));
             }
             _ => {}
         }
@@ -242,7 +242,7 @@ impl Core {
             chunk_offset: None,
             installed: Some(index),
         };
-        if index <= self.log.durable() {
+        if index <= self.log.durable_index() {
             self.reply(to, Body::SnapshotReply(reply));
         } else {
             self.send_after_persist(to, Body::SnapshotReply(reply));

@@ -8,8 +8,8 @@
 use std::collections::VecDeque;
 
 use crate::bugs::Bug;
-use crate::core::{Core, LoadPurpose, PendingSnapshot};
-use crate::effects::{LoadTarget, SnapshotWork};
+use crate::core::{Core, DiskReadPurpose, PendingSnapshot};
+use crate::effects::{LoadTarget, SnapshotTask};
 use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
@@ -77,7 +77,7 @@ impl OutgoingSnapshot {
     }
 
     /// Returns whether the reply proves that an earlier chunk was lost.
-    fn proves_chunk_loss(&mut self, reply: &SnapshotReply) -> bool {
+    fn reply_shows_lost_chunk(&mut self, reply: &SnapshotReply) -> bool {
         let oldest = self.unanswered.pop_front();
         let asked = reply.chunk_offset.or(oldest).unwrap_or(self.sent);
         reply.next_offset < asked.min(self.sent) && self.rewound != Some(reply.next_offset)
@@ -99,7 +99,7 @@ fn record_sent_offset(unanswered: &mut VecDeque<u64>, offset: u64) {
 impl Core {
     /// A snapshot from which the log can continue. If there is none, requests one and returns `None`.
     fn usable_snapshot(&mut self) -> Option<SnapshotMeta> {
-        let base = self.log.base().id.index;
+        let base = self.log.compaction_point().id.index;
         if let Some(meta) = &self.snapshot
             && meta.last.index >= base
             && self.log.contains_entry(meta.last)
@@ -119,7 +119,7 @@ impl Core {
                 requested_at,
                 ..first
             });
-            self.out.snapshot = Some(SnapshotWork::Create { at_least: base });
+            self.out.snapshot = Some(SnapshotTask::Create { at_least: base });
         }
         None
     }
@@ -143,7 +143,7 @@ impl Core {
             self.applying
         );
         if let Some(configuration) = self.memberships.configuration_at_index(meta.last.index)
-            && meta.last.index >= self.log.base().id.index
+            && meta.last.index >= self.log.compaction_point().id.index
         {
             assert!(
                 self.log.contains_entry(meta.last),
@@ -217,7 +217,7 @@ impl Leader {
             offset: sending.sent,
             bytes_max: chunk_bytes,
         };
-        peer.load = Some(core.request_disk_read(LoadPurpose::Chunk(id), what));
+        peer.load = Some(core.request_disk_read(DiskReadPurpose::Chunk(id), what));
     }
 
     /// Handles a snapshot chunk that was loaded from disk to be sent to a peer.
@@ -287,7 +287,7 @@ impl Leader {
             sending.acked = reply.next_offset;
         }
         let is_first = !sending.has_replied;
-        let is_lost = sending.proves_chunk_loss(&reply);
+        let is_lost = sending.reply_shows_lost_chunk(&reply);
         // After `sent` was rewound, an earlier copy of the next chunk can still arrive. The peer is then ahead of
         // `sent`.
         let is_ahead = reply.next_offset > sending.sent;
@@ -334,7 +334,7 @@ impl Leader {
                 .min();
             limit = needed
                 .map_or(wanted, |needed| wanted.min(needed))
-                .max(core.log.index_before_last_bytes(core.keep_bytes_max))
+                .max(core.log.index_retaining_bytes(core.keep_bytes_max))
                 .min(wanted);
         }
         for peer in self.peers.values_mut() {

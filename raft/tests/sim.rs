@@ -33,7 +33,7 @@ mod sim {
     pub(crate) mod world;
 }
 
-use sim::batch::{self, Batch, env_number};
+use sim::batch::{self, SeedBatch, env_number};
 use sim::world::SimOptions;
 
 /// Number of simulation steps per seed before fault injection stops.
@@ -45,7 +45,7 @@ const RANDOM_SEED_COUNT: u64 = 600;
 
 #[test]
 fn invariants_hold_for_fixed_seeds() {
-    let batch = Batch {
+    let batch = SeedBatch {
         first: 0,
         seeds: FIXED_SEEDS,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),
@@ -58,7 +58,7 @@ fn invariants_hold_for_random_seeds() {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let first = since_epoch.expect("a clock after 1970").as_nanos() as u64;
     let seeds = env_number("SIM_SEEDS").unwrap_or(RANDOM_SEED_COUNT);
-    let batch = Batch {
+    let batch = SeedBatch {
         first,
         seeds,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),

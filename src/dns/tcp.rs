@@ -112,7 +112,7 @@ impl Connection {
         let length = usize::from(self.stream.read_u16().await?);
         let mut buffer = [0; QUERY_BYTES_MAX];
         let Some(message) = buffer.get_mut(..length) else {
-            self.responder.counters.count_tcp(DnsOutcome::Malformed);
+            self.responder.counters.record_tcp_query(DnsOutcome::Malformed);
             return Err(io::Error::other("the DNS message is too large"));
         };
         self.stream.read_exact(message).await?;
@@ -127,7 +127,7 @@ impl Connection {
         let outcome = self
             .responder
             .build_response(message, self.client_ip, Transport::Tcp, scratch);
-        self.responder.counters.count_tcp(outcome);
+        self.responder.counters.record_tcp_query(outcome);
         match u16::try_from(scratch.last_response().len()) {
             Ok(length @ 1..) => Ok([&length.to_be_bytes(), scratch.last_response()].concat()),
             _ => Err(io::Error::other("dropped the DNS message without a response")),

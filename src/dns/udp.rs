@@ -32,7 +32,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
         };
         let now_ms = (clock::now() - started).as_millis() as u64;
         if answerer.is_node_overloaded() && !budgets.admit_query_under_overload(now_ms, asker.ip()) {
-            answerer.counters.count_udp(DnsOutcome::Shed);
+            answerer.counters.record_udp_query(DnsOutcome::Shed);
             continue;
         }
         let transport = Transport::Udp {
@@ -40,7 +40,7 @@ pub(super) async fn serve(socket: UdpSocket, answerer: Arc<DnsResponder>) {
             now_ms,
         };
         let outcome = answerer.build_response(&buffer[..length], asker.ip(), transport, &mut scratch);
-        answerer.counters.count_udp(outcome);
+        answerer.counters.record_udp_query(outcome);
         if !scratch.last_response().is_empty()
             && let Err(error) = socket.send_to(scratch.last_response(), asker).await
         {

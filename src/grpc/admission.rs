@@ -39,7 +39,7 @@ pub(super) async fn admit_and_run(
         .await;
     let arrival = PendingRequest {
         request: Request {
-            client: admission_client(&call),
+            client: admission_client_key(&call),
             // The password is verified later. A client gains nothing by claiming another user name.
             user: credentials
                 .login
@@ -64,7 +64,7 @@ pub(super) async fn admit_and_run(
         .map(|turn| turn.queue_time)
         .map_err(|error| error.clone().into());
     let mut turn = turn.ok();
-    let mut response = pin!(dispatch::handle(row, call));
+    let mut response = pin!(dispatch::run_handler_catching_panic(row, call));
     poll_fn(|cx| -> Poll<EncodedResponse> {
         let polled = response.as_mut().poll(cx);
         // This request has started, so its permit is released for the next queued request.
@@ -78,7 +78,7 @@ pub(super) async fn admit_and_run(
 pub(super) const TOO_MANY_REQUESTS_MESSAGE: &str = "too many concurrent requests, nothing was done";
 
 /// Identifies the client that admission control charges a request to.
-pub(super) fn admission_client(call: &Call) -> Client {
+pub(super) fn admission_client_key(call: &Call) -> Client {
     let address = guard::remote_ip(call);
     let mut proxies = call.services().node.trusted.proxies.iter();
     Client {
@@ -109,13 +109,13 @@ pub(super) fn is_write(name: &str) -> bool {
 
 fn classify_exempt_request(name: &str, json: &[u8]) -> Option<ExemptRequest> {
     #[derive(Deserialize)]
-    struct Operation<'a> {
+    struct OperationFields<'a> {
         #[serde(rename = "type")]
         kind: Option<&'a str>,
         #[serde(rename = "lockOperationEnum")]
         of_lock: Option<&'a str>,
     }
-    let operation = || serde_json::from_slice::<Operation<'_>>(json).ok();
+    let operation = || serde_json::from_slice::<OperationFields<'_>>(json).ok();
     let is_upkeep = match name {
         "HealthCheckRequest" => return Some(ExemptRequest::Probe),
         "InstanceRequest" | "PersistentInstanceRequest" => operation()?.kind? == "deregisterInstance",

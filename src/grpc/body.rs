@@ -178,7 +178,7 @@ pub(super) async fn read_unary_message(
         }
         let Some(frame) = frame else { continue };
         let is_compressed = frame.compressed;
-        let bytes = inflate(frame, encoding, MESSAGE_BYTES_MAX)?;
+        let bytes = decompress_message(frame, encoding, MESSAGE_BYTES_MAX)?;
         if is_compressed {
             room.grow_to(read.saturating_add(bytes.len()))?;
         }
@@ -211,7 +211,7 @@ async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Re
 }
 
 /// The message in a frame, decompressed if needed. It may have up to `bytes_max` bytes.
-pub(super) fn inflate(frame: Frame, encoding: Encoding, bytes_max: usize) -> Result<Bytes, BodyError> {
+pub(super) fn decompress_message(frame: Frame, encoding: Encoding, bytes_max: usize) -> Result<Bytes, BodyError> {
     if !frame.compressed {
         return Ok(frame.message);
     }
@@ -247,12 +247,12 @@ mod tests {
 
     #[test]
     fn size_limit_applies_after_decompression() {
-        let fits = inflate(gzip(&[7; 1000]), Encoding::Gzip, 1000).unwrap();
+        let fits = decompress_message(gzip(&[7; 1000]), Encoding::Gzip, 1000).unwrap();
         assert_eq!(&*fits, &[7; 1000]);
         let bomb = gzip(&vec![0; 4 << 20]);
         assert!(bomb.message.len() < 64 << 10);
         assert!(matches!(
-            inflate(bomb, Encoding::Gzip, 1000),
+            decompress_message(bomb, Encoding::Gzip, 1000),
             Err(BodyError::Compressed(1000))
         ));
     }
@@ -262,12 +262,12 @@ mod tests {
         let mut damaged = gzip(b"some text that is long enough to be damaged");
         damaged.message = damaged.message.slice(..damaged.message.len() - 9);
         assert!(matches!(
-            inflate(damaged, Encoding::Gzip, 1000),
+            decompress_message(damaged, Encoding::Gzip, 1000),
             Err(BodyError::Compressed(_))
         ));
         for encoding in [Encoding::Identity, Encoding::Other] {
             assert!(matches!(
-                inflate(gzip(b"x"), encoding, 1000),
+                decompress_message(gzip(b"x"), encoding, 1000),
                 Err(BodyError::Encoding)
             ));
         }

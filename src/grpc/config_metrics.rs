@@ -24,13 +24,13 @@ const CLIENT_CACHE_KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 impl Client {
     /// Returns whether this is a config client at the queried address. SDKs also have connections for naming,
     /// which they label as such.
-    fn is_config_client_at(&self, ip: &str) -> bool {
+    fn is_config_client_with_ip(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
             || address::parse_ip(ip) == Some(self.remote.ip().to_canonical());
         is_there && self.setup.label("module").is_none_or(|module| module != "naming")
     }
 
-    async fn config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
+    async fn query_config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
         let keys = asked.keys.iter();
         let asked = keys.flat_map(|key| {
             CLIENT_CACHE_KINDS.map(|kind| MetricsKey {
@@ -50,12 +50,12 @@ impl Client {
 }
 
 /// The responses of all clients at an address, keyed by the name that each client reports (usually a random ID).
-pub(super) async fn config_metrics(
+pub(super) async fn collect_config_metrics(
     clients: &Connections,
     asked: &ClientMetricsRequest,
 ) -> BTreeMap<String, Value> {
     let mut metered = clients.clients();
-    metered.retain(|client| client.is_config_client_at(&asked.ip));
+    metered.retain(|client| client.is_config_client_with_ip(&asked.ip));
     metered.truncate(CLIENTS_MAX);
     let asked = Arc::new(asked.clone());
     let responses: Vec<_> = metered
@@ -64,7 +64,7 @@ pub(super) async fn config_metrics(
             let asked = Arc::clone(&asked);
             clients
                 .shutdown_signal()
-                .spawn(async move { client.config_metrics(&asked).await })
+                .spawn(async move { client.query_config_metrics(&asked).await })
         })
         .collect();
     let (mut all, mut bytes) = (BTreeMap::new(), 0);

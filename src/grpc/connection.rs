@@ -112,7 +112,7 @@ impl Client {
     ///
     /// Returns `None` if the client is already unregistered. No state may be stored for it then, and the request should
     /// fail with [`super::dispatch::Failure::unregistered`].
-    pub fn extension<T: Any + Send + Sync>(&self, init: impl FnOnce() -> T) -> Option<Arc<T>> {
+    pub fn get_or_init_extension<T: Any + Send + Sync>(&self, init: impl FnOnce() -> T) -> Option<Arc<T>> {
         let mut extensions = self.extensions();
         let extensions = extensions.as_mut()?;
         let kind = TypeId::of::<T>();
@@ -125,7 +125,7 @@ impl Client {
         Some(created)
     }
 
-    /// Like [`Client::extension`], but does not create missing state.
+    /// Like [`Client::get_or_init_extension`], but does not create missing state.
     pub fn find_extension<T: Any + Send + Sync>(&self) -> Option<Arc<T>> {
         let extensions = self.extensions();
         let kind = TypeId::of::<T>();

@@ -72,7 +72,7 @@ impl Call {
     }
 
     /// Shutdown signal for tasks that serve clients.
-    pub fn tasks(&self) -> &Shutdown {
+    pub fn shutdown_signal(&self) -> &Shutdown {
         &self.gateway.stopping
     }
 
@@ -96,7 +96,7 @@ impl Call {
     /// Fails if this node is lagging and the client is still connected although it was asked to reconnect to another
     /// node. The Go SDK obeys a `ConnectResetRequest` only if its next health check fails, and the Python SDK cannot
     /// parse one.
-    pub(super) fn check_not_evacuated(&self) -> Result<(), Failure> {
+    pub(super) fn check_not_asked_to_reconnect(&self) -> Result<(), Failure> {
         if self.client.is_evacuated.load(Relaxed) {
             self.gateway.readiness.check_not_lagging()?;
         }
@@ -105,13 +105,13 @@ impl Call {
 
     /// Like `caller`, but the service layer records denied permissions. Used for requests whose resources are
     /// known only to the service layer.
-    pub fn caller_recording_denials(&self) -> Caller {
+    pub fn caller_with_denial_log(&self) -> Caller {
         let mut caller = self.caller();
         // The access check has already recorded clients without credentials.
         let is_recorded = caller.identity != Identity::Anonymous
             && self
                 .gateway
-                .access()
+                .access_control()
                 .is_some_and(|access| access.is_recording_unauthorized_requests());
         caller.request_info = is_recorded.then(|| {
             Arc::new(RequestInfo {
@@ -132,10 +132,10 @@ impl Call {
     ) -> Result<VisibilityFilter, Failure> {
         let access = self
             .gateway
-            .access()
+            .access_control()
             .filter(|access| access.requires_auth(ApiArea::Applications));
         let Some(access) = access else {
-            return Ok(VisibilityFilter::everything());
+            return Ok(VisibilityFilter::allow_all());
         };
         let nobody = Identity::Anonymous;
         let who = self.identity.get().unwrap_or(&nobody);
@@ -145,7 +145,7 @@ impl Call {
 
     /// The permissions that determine which pushes the client may receive on its connection.
     pub(super) fn client_permissions(&self) -> ClientPermissions<'_> {
-        ClientPermissions::for_client(self.gateway.access(), &self.client)
+        ClientPermissions::for_client(self.gateway.access_control(), &self.client)
     }
 
     /// Compresses JSON for [`Call::response_with_field`] if the client accepts gzip. Returns false if no compression
@@ -181,7 +181,7 @@ impl Call {
     /// [`Failure::starting`] instead. (A node that finds no leader starts serving after a while even though this is
     /// false.)
     pub fn is_node_caught_up(&self) -> bool {
-        self.gateway.readiness.is_current()
+        self.gateway.readiness.is_up_to_date()
     }
 }
 
@@ -367,7 +367,7 @@ impl HandlerTable {
 
 /// Counts a request and runs its handler once it is admitted. `is_full` means that the node has no capacity for
 /// additional requests.
-pub(super) async fn run(
+pub(super) async fn dispatch_request(
     row: &'static HandlerEntry,
     call: Call,
     slot: &ConnectionSlot,
@@ -383,12 +383,12 @@ pub(super) async fn run(
     };
     let (tally, client) = (
         clients.request_stats.record_request(&counted, clock::now()),
-        admission::admission_client(&call),
+        admission::admission_client_key(&call),
     );
     let response = match is_full || clients.admission.is_throttling_active() || slot.has_queued_requests() {
         // Boxed to keep the future small, because few requests go through admission control.
         true => Box::pin(admission::admit_and_run(row, call, slot, tally, is_full)).await,
-        false => handle(row, call).await,
+        false => run_handler_catching_panic(row, call).await,
     };
     clients
         .admission
@@ -397,7 +397,7 @@ pub(super) async fn run(
 }
 
 /// Runs a handler. If it panics, the client receives an error response.
-pub(super) async fn handle(row: &'static HandlerEntry, call: Call) -> EncodedResponse {
+pub(super) async fn run_handler_catching_panic(row: &'static HandlerEntry, call: Call) -> EncodedResponse {
     let metrics = call.gateway.metrics.clone();
     let caught = match catch_unwind(AssertUnwindSafe(|| (row.run)(call))) {
         Ok(work) => CatchPanic(work).await,

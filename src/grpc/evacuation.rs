@@ -14,7 +14,7 @@ use tokio::time::{Instant, sleep};
 
 use super::connection::Client;
 use super::gateway::Gateway;
-use super::redirect::move_in_batches;
+use super::redirect::redirect_in_batches;
 use engine::clock;
 
 /// Interval between checks for clients that are due for another reconnect request.
@@ -30,9 +30,9 @@ type ApplicationKey = (IpAddr, Box<str>, Box<str>);
 /// Per application, the time of the next reconnect request and the current backoff. Bounded by the
 /// applications that were connected within [`BACKOFF_MAX`].
 #[derive(Debug, Default)]
-struct Backoffs(HashMap<ApplicationKey, (Instant, Duration)>);
+struct ReconnectBackoffs(HashMap<ApplicationKey, (Instant, Duration)>);
 
-impl Backoffs {
+impl ReconnectBackoffs {
     /// Whether the application gets a reconnect request in the round that started at `now`. The result is the same for
     /// all its connections.
     fn is_due(&mut self, application: ApplicationKey, now: Instant) -> bool {
@@ -50,11 +50,11 @@ impl Backoffs {
 }
 
 /// Asks clients to reconnect to another node while this node is lagging. Never returns.
-pub(super) async fn run(gateway: Arc<Gateway>) {
+pub(super) async fn redirect_clients_while_lagging(gateway: Arc<Gateway>) {
     let is_lagging = || gateway.readiness.is_lagging();
     loop {
         gateway.readiness.wait_until_lagging().await;
-        let mut backoffs = Backoffs::default();
+        let mut backoffs = ReconnectBackoffs::default();
         while is_lagging() {
             let now = clock::now();
             let mut clients = gateway.connections.clients();
@@ -63,7 +63,7 @@ pub(super) async fn run(gateway: Arc<Gateway>) {
             for client in &clients {
                 client.is_evacuated.store(true, Relaxed);
             }
-            move_in_batches(&clients, None, &gateway.metrics, is_lagging).await;
+            redirect_in_batches(&clients, None, &gateway.metrics, is_lagging).await;
             sleep(CHECK_INTERVAL).await;
         }
     }
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn returning_client_is_redirected_with_backoff() {
-        let (mut backoffs, start) = (Backoffs::default(), clock::now());
+        let (mut backoffs, start) = (ReconnectBackoffs::default(), clock::now());
         let shop = || (IpAddr::from([10, 0, 0, 1]), "10.0.0.1".into(), "shop".into());
         let mut is_due = |second: &u64| {
             let now = start + Duration::from_secs(*second);

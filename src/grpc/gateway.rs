@@ -49,7 +49,7 @@ impl fmt::Debug for Gateway {
 }
 
 /// Counters of the gRPC port, with one for each type of request that has a handler.
-pub fn counters() -> GrpcMetrics {
+pub fn new_metrics() -> GrpcMetrics {
     GrpcMetrics::new(handlers::handler_entries().map(|row| row.name))
 }
 
@@ -95,7 +95,7 @@ impl Gateway {
             .spawn_until_shutdown(super::permissions::monitor_permissions(watched));
         gateway
             .stopping
-            .spawn_until_shutdown(super::evacuation::run(gateway.clone()));
+            .spawn_until_shutdown(super::evacuation::redirect_clients_while_lagging(gateway.clone()));
         if gateway.services.is_some() {
             let waited_for = gateway.clone();
             gateway
@@ -116,7 +116,7 @@ impl Gateway {
     }
 
     /// The access control service; `None` in transport-level tests.
-    pub(super) fn access(&self) -> Option<&Access> {
+    pub(super) fn access_control(&self) -> Option<&Access> {
         self.services.as_ref().map(|services| &*services.access)
     }
 
@@ -128,7 +128,7 @@ impl Gateway {
     }
 
     /// The service that tracks this node's clients; `None` in transport-level tests.
-    pub(super) fn clients(&self) -> Option<&Clients> {
+    pub(super) fn client_service(&self) -> Option<&Clients> {
         self.services.as_ref().map(|services| &*services.clients)
     }
 

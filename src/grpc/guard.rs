@@ -57,12 +57,12 @@ pub(super) async fn authorize_request<R: RequiresPermissions>(
     request: &R,
 ) -> Result<(), Failure> {
     call.check_admitted()?;
-    let Some(access) = call.gateway.access() else {
+    let Some(access) = call.gateway.access_control() else {
         return Ok(());
     };
     let check = || identify_and_check(call, access, request);
     let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
-        true => access.authorize(ApiArea::Applications, check).await?,
+        true => access.authorize_write(ApiArea::Applications, check).await?,
         false => (check().await?.0, None),
     };
     call.set_identity(who, authorization);
@@ -84,14 +84,14 @@ async fn identify_and_check<R: RequiresPermissions>(
         if credentials.token.is_some() {
             // The request is served even if authentication fails. Valid credentials apply to the client's
             // subscriptions.
-            let _ = identify(call, access, &credentials).await;
+            let _ = authenticate(call, access, &credentials).await;
         } else {
             bugs::inject_credential_loss(&call.client.credentials);
         }
         return Ok((Identity::Anonymous, false));
     }
     let check = async || -> (Identity, Result<(), AccessDenied>) {
-        match identify(call, access, &credentials).await {
+        match authenticate(call, access, &credentials).await {
             Ok(who) => {
                 let mut permits = |needs: AccessRequirement<'_>| access.check_permission(&who, &needs);
                 let permitted = match is_observed {
@@ -107,13 +107,13 @@ async fn identify_and_check<R: RequiresPermissions>(
     };
     let (mut who, mut permitted) = check().await;
     if let Err(denied) = permitted
-        && access.should_recheck(&credentials, denied).await
+        && access.catch_up_before_denial(&credentials, denied).await
     {
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
         let (user, reason) = access.explain_rejection(&who, &credentials, denied);
-        let refusable = unauthorized_request(call, &user);
+        let refusable = describe_unauthorized_request(call, &user);
         if !is_observed {
             access.unauthorized_requests.record_rejected(&refusable, reason);
             return Err(access_denied_failure(denied));
@@ -124,14 +124,14 @@ async fn identify_and_check<R: RequiresPermissions>(
 }
 
 /// Identifies the user and stores the credentials for the connection.
-async fn identify(
+async fn authenticate(
     call: &Call,
     access: &Access,
     credentials: &Credentials<'_>,
 ) -> Result<Identity, AccessDenied> {
     let shown = &call.client.credentials;
     let (who, is_new) = access
-        .identify_on_connection(shown, credentials, remote_ip(call))
+        .authenticate_on_connection(shown, credentials, remote_ip(call))
         .await?;
     if is_new {
         call.gateway.connections.on_new_credentials(&call.client);
@@ -142,14 +142,14 @@ async fn identify(
 /// Records that a part of the request was omitted because the client lacks permission for it.
 pub(super) fn record_omitted_resource(call: &Call) {
     let who = call.identity.get().map(Identity::name).unwrap_or_default();
-    if let Some(access) = call.gateway.access() {
+    if let Some(access) = call.gateway.access_control() {
         access
             .unauthorized_requests
-            .record_rejected(&unauthorized_request(call, who), AccessDenied::NotAllowed);
+            .record_rejected(&describe_unauthorized_request(call, who), AccessDenied::NotAllowed);
     }
 }
 
-fn unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
+fn describe_unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
         from: remote_ip(call),
         client: &call.client.setup.version,
@@ -209,7 +209,7 @@ fn check_config_access(
     match asked.key() {
         Ok(key) => check(AccessRequirement::Resource(Resource::config(&key), action)),
         Err(_) => check(AccessRequirement::Resource(
-            Resource::all(Kind::Config, NamespaceId::new(tenant).as_str()),
+            Resource::all_in_namespace(Kind::Config, NamespaceId::new(tenant).as_str()),
             action,
         )),
     }
@@ -231,7 +231,7 @@ fn check_service_access(
     match asked.key() {
         Ok(key) => check(AccessRequirement::Resource(Resource::service(&key), action)),
         Err(_) => check(AccessRequirement::Resource(
-            Resource::all(Kind::Naming, NamespaceId::new(namespace).as_str()),
+            Resource::all_in_namespace(Kind::Naming, NamespaceId::new(namespace).as_str()),
             action,
         )),
     }
@@ -260,7 +260,7 @@ fn check_ai_resource_access(
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(AccessRequirement::Resource(
-        Resource::ai(&namespace, name),
+        Resource::for_ai_resource(&namespace, name),
         action,
     ))
 }
@@ -325,7 +325,7 @@ guarded! {
     QueryPromptRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
-        check(AccessRequirement::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
+        check(AccessRequirement::Resource(Resource { name, ..Resource::all_in_namespace(Kind::Lock, "") }, Action::Write))
     };
 }
 

@@ -20,7 +20,7 @@ use super::dispatch::HandlerEntry;
 use super::gateway::Gateway;
 use super::guard::PermissionCheck;
 use super::permissions::ClientPermissions;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use domain::model::ServiceKey;
 
 /// All entries of the handler table.
@@ -36,12 +36,12 @@ pub(super) use lock::notify_lock_waiters as notify_locks;
 
 /// Called when a client has registered.
 pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
-    config::expect_listeners(client, gateway);
+    config::notify_all_until_first_listen(client, gateway);
     naming::on_client_connected(client, gateway);
 }
 
 /// Called when a client was asked to move to another node.
-pub(super) fn on_move_requested(client: &Client) {
+pub(super) fn on_reconnect_requested(client: &Client) {
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
         connected.client.mark_redirected();
     }
@@ -65,7 +65,7 @@ pub(super) fn recheck_permissions(
     client: &Client,
     gateway: &Gateway,
     permissions: &ClientPermissions<'_>,
-) -> PermissionReview {
+) -> PermissionRecheckCounts {
     config::recheck_listener_permissions(client, gateway, permissions)
         + naming::recheck_subscription_permissions(client, permissions)
         + fuzzy::recheck_watch_permissions(client, permissions)

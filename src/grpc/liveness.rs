@@ -45,7 +45,7 @@ fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -
 /// When a client was probed, and when its last message before the probe arrived, both as `ConnectionHandle::age_ms`.
 /// Messages before and after the probe have different timestamps, because they are at least twenty seconds apart.
 #[derive(Clone, Copy, Debug)]
-struct LivenessCheck {
+struct PendingProbe {
     at_ms: u64,
     last_message_ms: u64,
 }
@@ -57,14 +57,14 @@ struct LivenessCheck {
 pub(super) async fn monitor_clients(gateway: Arc<Gateway>) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut asked: HashMap<Arc<str>, LivenessCheck> = HashMap::new();
+    let mut asked: HashMap<Arc<str>, PendingProbe> = HashMap::new();
     loop {
         ticks.tick().await;
         let mut still_asked = HashMap::new();
         let mut gone = DisconnectSummary::default();
         for client in gateway.connections.clients() {
             let before = asked.get(&client.id).copied();
-            if let Some(since) = check_client(&gateway, &client, before, &mut gone) {
+            if let Some(since) = check_client_liveness(&gateway, &client, before, &mut gone) {
                 still_asked.insert(client.id.clone(), since);
             }
         }
@@ -79,12 +79,12 @@ pub(super) async fn monitor_clients(gateway: Arc<Gateway>) {
 }
 
 /// Checks one client. Returns the time of the probe if a response is pending.
-fn check_client(
+fn check_client_liveness(
     gateway: &Gateway,
     client: &Client,
-    asked: Option<LivenessCheck>,
+    asked: Option<PendingProbe>,
     gone: &mut DisconnectSummary,
-) -> Option<LivenessCheck> {
+) -> Option<PendingProbe> {
     let now = client.connection.age_ms();
     let last_message_ms = client.last_message_ms();
     let ms = Duration::from_millis;
@@ -105,7 +105,7 @@ fn check_client(
                 request_id: Some(id),
                 ..ClientDetectionRequest::default()
             });
-            Some(LivenessCheck {
+            Some(PendingProbe {
                 at_ms: now,
                 last_message_ms,
             })

@@ -93,7 +93,7 @@ impl MessageQueue {
         let mut state = self.lock_state();
         let state = &mut *state;
         let stream = state.stream.as_mut().ok_or(EnqueueError::Disconnected)?;
-        if self.connection.is_blocked() {
+        if self.connection.is_write_blocked() {
             return Err(EnqueueError::Busy);
         }
         if state.waiting.is_empty() {
@@ -191,13 +191,13 @@ impl MessageQueue {
             true => 0,
             false => self.connection.age_ms().saturating_sub(state.waiting_since_ms),
         };
-        waiting.max(self.connection.blocked_for_ms())
+        waiting.max(self.connection.write_blocked_ms())
     }
 
     /// Ends the stream with the gRPC status UNAVAILABLE and drops waiting messages. The status must be an error: after
     /// OK, the Python SDK does not reconnect and gets no further messages, because it interprets code 301 of its health
     /// check as healthy. Repeated calls have no effect.
-    pub(super) fn end(&self) {
+    pub(super) fn end_stream(&self) {
         let mut state = self.lock_state();
         let Some(mut stream) = state.stream.take() else {
             return;

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::handlers;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::access::unauthorized_requests::UnauthorizedRequest;
 use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use domain::access::{Directory, Kind, VisibilityFilter};
@@ -40,14 +40,14 @@ impl<'a> ClientPermissions<'a> {
     /// Looks up a client's permissions. `access` is `None` in transport-level tests.
     pub(super) fn for_client(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
         let access = access.filter(|access| access.requires_auth(ApiArea::Applications));
-        let identities = access.map(|access| access.identities(&client.credentials));
+        let identities = access.map(|access| access.connection_identities(&client.credentials));
         ClientPermissions {
             access,
             identities: identities.unwrap_or_default(),
         }
     }
 
-    pub(super) fn satisfies_requirement(&self, needs: &AccessRequirement<'_>) -> bool {
+    pub(super) fn has_permission(&self, needs: &AccessRequirement<'_>) -> bool {
         let access = self.access;
         access.is_none_or(|access| access.check_permission_for_any(&self.identities, needs).is_ok())
     }
@@ -56,7 +56,7 @@ impl<'a> ClientPermissions<'a> {
     pub(super) fn visibility_filter(&self, kind: Kind, namespace: &str) -> VisibilityFilter {
         match self.access {
             Some(access) => access.combined_visibility_filter(&self.identities, kind, namespace),
-            None => VisibilityFilter::everything(),
+            None => VisibilityFilter::allow_all(),
         }
     }
 
@@ -71,7 +71,7 @@ impl<'a> ClientPermissions<'a> {
 /// # Cancel safety
 /// Cancel safe.
 pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
-    let Some(access) = gateway.access() else {
+    let Some(access) = gateway.access_control() else {
         return;
     };
     // The access control state at the last check.
@@ -110,14 +110,14 @@ pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
 }
 
 fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
-    let permissions = ClientPermissions::for_client(gateway.access(), client);
+    let permissions = ClientPermissions::for_client(gateway.access_control(), client);
     // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
     // push sets it again.
     let lacked = client.has_withheld_pushes.swap(false, Ordering::AcqRel);
     if permissions.access.is_none() && !lacked {
         return;
     }
-    let PermissionReview {
+    let PermissionRecheckCounts {
         suspended: ended,
         resumed: revived,
         withheld,
@@ -141,7 +141,7 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
 /// Records the clients whose subscriptions or registrations would be denied if authentication were required.
 async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
-        let identities = access.identities(&client.credentials);
+        let identities = access.connection_identities(&client.credentials);
         let mut last = AccessDenied::NoUser;
         let mut permits = |needs: AccessRequirement<'_>| {
             let permitted = access.check_permission_for_any(&identities, &needs);

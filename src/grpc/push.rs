@@ -102,7 +102,7 @@ impl Client {
         message: impl FnOnce(Text<'static>) -> M,
     ) -> Result<(), PushError> {
         let started = self.pushes.enqueue_push(|id| nacos::frame(&message(id)).into())?;
-        let late = self.pushes.ack_deadline(started.sent, ack_within);
+        let late = self.pushes.wait_for_ack_timeout(started.sent, ack_within);
         self.await_response(late, started).await
     }
 
@@ -132,7 +132,7 @@ impl Client {
         // Compression does not reduce the time that the client needs to parse the JSON.
         let bytes = started.sent.bytes.max(json.size_bytes() as u64);
         drop(json);
-        let late = self.pushes.ack_deadline(
+        let late = self.pushes.wait_for_ack_timeout(
             SentMessage {
                 bytes,
                 ..started.sent
@@ -274,7 +274,7 @@ impl PushTracker {
     }
 
     /// Completes when a push without an acknowledgement counts as lost.
-    async fn ack_deadline(&self, sent: SentMessage, ack_within: Duration) {
+    async fn wait_for_ack_timeout(&self, sent: SentMessage, ack_within: Duration) {
         self.queue.wait_until_sent(sent.end).await;
         let reads = Duration::from_secs(sent.bytes / MIN_READ_BYTES_PER_SECOND);
         sleep(ack_within + reads).await;
@@ -322,7 +322,7 @@ impl PushTracker {
         for waiter in waiting.into_values() {
             waiter.complete(Err(PushError::Disconnected));
         }
-        self.queue.end();
+        self.queue.end_stream();
     }
 
     fn count_outcome<T>(&self, outcome: &Result<T, PushError>) {

@@ -35,7 +35,7 @@ impl Client {
             ..ConnectResetRequest::default()
         });
         if sent.is_ok() {
-            super::handlers::on_move_requested(self);
+            super::handlers::on_reconnect_requested(self);
         }
         sent.is_ok()
     }
@@ -79,7 +79,7 @@ impl ClientConnections for Connections {
     }
 
     fn metrics<'a>(&'a self, asked: &'a ClientMetricsRequest) -> BoxFuture<'a, BTreeMap<String, Value>> {
-        Box::pin(config_metrics::config_metrics(self, asked))
+        Box::pin(config_metrics::collect_config_metrics(self, asked))
     }
 
     fn move_one(&self, id: &str, to: Option<&RedirectTarget>) -> bool {
@@ -96,14 +96,14 @@ impl ClientConnections for Connections {
         let count = leaving.len();
         let (metrics, to) = (Arc::clone(self.metrics()), to.cloned());
         self.shutdown_signal().spawn_until_shutdown(async move {
-            move_in_batches(&leaving, to.as_ref(), &metrics, || true).await
+            redirect_in_batches(&leaving, to.as_ref(), &metrics, || true).await
         });
         count
     }
 }
 
 /// Asks these clients to reconnect to another node, as long as `is_wanted` returns true.
-pub(super) async fn move_in_batches(
+pub(super) async fn redirect_in_batches(
     clients: &[Arc<Client>],
     to: Option<&RedirectTarget>,
     metrics: &GrpcMetrics,

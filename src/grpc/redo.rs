@@ -112,7 +112,7 @@ pub(super) fn track_request(
         kind,
         handlers::service_key(&namespace, &group, &named.service_name).ok()?,
     );
-    let redo = client.extension(|| RedoTracker {
+    let redo = client.get_or_init_extension(|| RedoTracker {
         state: Mutex::default(),
         bytes: Arc::new(Semaphore::new(CONNECTION_BYTES_MAX)),
     })?;
@@ -202,7 +202,7 @@ impl RetryTask {
                 state.requests.shrink_to_fit();
                 if std::mem::take(&mut state.has_overflowed) {
                     // On a new connection, the SDK sends all its registrations and subscriptions.
-                    handlers::on_move_requested(client);
+                    handlers::on_reconnect_requested(client);
                     client.close();
                 }
                 return;

@@ -81,7 +81,7 @@ impl GrpcSession {
         );
         Arc::new(GrpcSession {
             admission_slot: gateway
-                .clients()
+                .client_service()
                 .map(|clients| clients.admission.connection_slot(remote.ip())),
             gateway,
             connection,
@@ -180,7 +180,7 @@ impl GrpcSession {
         };
         let frame = self.handle_request(payload, sender).await;
         // NOTE: `body` must live until here. If it is dropped before its end was received, HTTP/2 resets the stream.
-        self.send(respond, frame).await;
+        self.send_response(respond, frame).await;
         drop((body, message));
     }
 
@@ -189,7 +189,7 @@ impl GrpcSession {
         let started = clock::now();
         let metrics = &self.gateway.metrics;
         let row = self.gateway.table.find(payload.type_name());
-        let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+        let (_under_way, is_full) = InFlightGuard::begin(&self.gateway);
         // Registered clients take priority over new ones.
         if is_full && (self.admission_slot.is_none() || !self.is_registered()) {
             metrics.rejected_requests.fetch_add(1, Ordering::Relaxed);
@@ -296,7 +296,7 @@ impl GrpcSession {
         payload: Payload,
     ) -> BoxFuture<'_, EncodedResponse> {
         Box::pin(async move {
-            let (_under_way, is_full) = RequestGuard::begin(&self.gateway);
+            let (_under_way, is_full) = InFlightGuard::begin(&self.gateway);
             self.dispatch(row, client, payload, false, is_full).await
         })
     }
@@ -319,15 +319,15 @@ impl GrpcSession {
             authorization: std::sync::OnceLock::new(),
             admitted: Ok(Duration::ZERO),
         };
-        match self.admission_slot.as_ref().zip(self.gateway.clients()) {
-            Some((slot, clients)) => dispatch::run(row, call, slot, clients, is_full).await,
-            None => dispatch::handle(row, call).await,
+        match self.admission_slot.as_ref().zip(self.gateway.client_service()) {
+            Some((slot, clients)) => dispatch::dispatch_request(row, call, slot, clients, is_full).await,
+            None => dispatch::run_handler_catching_panic(row, call).await,
         }
     }
 
     /// Checks this connection against the limits that operators have set.
-    pub(super) fn check_limits(&self) -> engine::error::Result<()> {
-        let Some((slot, clients)) = self.admission_slot.as_ref().zip(self.gateway.clients()) else {
+    pub(super) fn check_connection_limits(&self) -> engine::error::Result<()> {
+        let Some((slot, clients)) = self.admission_slot.as_ref().zip(self.gateway.client_service()) else {
             return Ok(());
         };
         let counted = CountedRequest {
@@ -338,13 +338,13 @@ impl GrpcSession {
             is_write: false,
         };
         let tally = || clients.request_stats.record_request(&counted, clock::now());
-        clients.admission.check_connection(slot, tally)
+        clients.admission.check_connection_limit(slot, tally)
     }
 
     fn handle_server_check(&self, payload: &Payload) -> EncodedResponse {
         // SDKs pause after a failed check, and then try another node.
         if !self.is_registered()
-            && let Err(error) = self.check_limits()
+            && let Err(error) = self.check_connection_limits()
         {
             self.connection.disconnect();
             return EncodedResponse::error(code::OVER_THRESHOLD, &error.to_string());
@@ -360,12 +360,12 @@ impl GrpcSession {
     }
 
     /// Sends a response and ends the stream.
-    async fn send(&self, mut respond: SendResponse<Bytes>, frame: Frame) {
+    async fn send_response(&self, mut respond: SendResponse<Bytes>, frame: Frame) {
         // An error means that the client has disconnected and needs no response.
         let Ok(mut stream) = respond.send_response(response_headers(frame.is_compressed()), false) else {
             return;
         };
-        if !self.connection.is_blocked() {
+        if !self.connection.is_write_blocked() {
             stream.reserve_capacity(frame.len());
             if stream.capacity() >= frame.len() {
                 if frame
@@ -407,7 +407,7 @@ impl GrpcSession {
 
     async fn send_with_flow_control(&self, stream: &mut SendStream<Bytes>, mut frame: Frame) {
         while frame.len() > 0 {
-            self.connection.wait_until_unblocked().await;
+            self.connection.wait_until_writable().await;
             stream.reserve_capacity(frame.len().min(CHUNK_BYTES));
             let mut room = stream.capacity();
             if room == 0 {
@@ -455,7 +455,7 @@ impl ConnectionHandler for GrpcSession {
         // The stream is also ended for a client that is still registering or never registers.
         let queue = self.lock_queue().clone();
         if let Some(queue) = queue {
-            queue.end();
+            queue.end_stream();
         }
     }
 
@@ -482,17 +482,17 @@ fn is_python_sdk(headers: &HeaderMap) -> bool {
 }
 
 /// Counts a request while it is being handled.
-struct RequestGuard<'a>(&'a Gateway);
+struct InFlightGuard<'a>(&'a Gateway);
 
-impl<'a> RequestGuard<'a> {
+impl<'a> InFlightGuard<'a> {
     /// Starts counting a request. The flag is true if too many requests are in flight.
-    fn begin(gateway: &'a Gateway) -> (RequestGuard<'a>, bool) {
+    fn begin(gateway: &'a Gateway) -> (InFlightGuard<'a>, bool) {
         let before = gateway.metrics.in_flight.fetch_add(1, Ordering::Relaxed);
-        (RequestGuard(gateway), before >= REQUESTS_MAX)
+        (InFlightGuard(gateway), before >= REQUESTS_MAX)
     }
 }
 
-impl Drop for RequestGuard<'_> {
+impl Drop for InFlightGuard<'_> {
     fn drop(&mut self) {
         self.0.metrics.in_flight.fetch_sub(1, Ordering::Relaxed);
     }

@@ -19,7 +19,7 @@ use proto::nacos::{Message as _, Payload, TextMap};
 use tokio::time::{Sleep, sleep};
 use tracing::debug;
 
-use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, RESERVATION_STEP_BYTES, inflate};
+use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, RESERVATION_STEP_BYTES, decompress_message};
 use super::connection::{Client, ClientSetup};
 use super::message_queue::MessageQueue;
 use super::session::{GrpcSession, response_headers};
@@ -122,7 +122,7 @@ impl Future for ClientStream {
 
     fn poll(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<()> {
         let this = self.get_mut();
-        match this.poll_end(cx) {
+        match this.poll_until_closed(cx) {
             Poll::Pending => Poll::Pending,
             Poll::Ready(end) => {
                 this.end(end);
@@ -133,7 +133,7 @@ impl Future for ClientStream {
 }
 
 impl ClientStream {
-    fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<StreamEndReason> {
+    fn poll_until_closed(&mut self, cx: &mut Context<'_>) -> Poll<StreamEndReason> {
         for _ in 0..MESSAGES_PER_POLL {
             let queue = match &self.client {
                 Some(client) => Some(client.pushes.queue()),
@@ -175,7 +175,7 @@ impl ClientStream {
             };
             self.unfinished = None;
             let message =
-                inflate(frame, self.encoding, MESSAGE_BYTES_MAX).map_err(StreamEndReason::Malformed)?;
+                decompress_message(frame, self.encoding, MESSAGE_BYTES_MAX).map_err(StreamEndReason::Malformed)?;
             if let Some(client) = &self.client {
                 client.record_message();
             }
@@ -242,7 +242,7 @@ impl ClientStream {
             return Err(StreamEndReason::Refused("this node is stopping"));
         }
         // The Rust SDK sends its `ConnectionSetupRequest` before the server check.
-        if self.client.is_none() && self.session.check_limits().is_err() {
+        if self.client.is_none() && self.session.check_connection_limits().is_err() {
             gateway.metrics.setups_refused.fetch_add(1, Ordering::Relaxed);
             return Err(StreamEndReason::Refused("too many connections from this address"));
         }
@@ -254,7 +254,7 @@ impl ClientStream {
         let client = Arc::new(Client::new(
             self.session.id.clone(),
             line,
-            read_setup(payload, setup, self.session.connection.remote.ip()),
+            parse_client_setup(payload, setup, self.session.connection.remote.ip()),
             queue,
             gateway.metrics.clone(),
         ));
@@ -302,7 +302,7 @@ impl ClientStream {
             }
         }
         if let Some(queue) = &self.queue {
-            queue.end();
+            queue.end_stream();
         }
         // The registered client's queue is ended when the client is unregistered.
         self.ended = true;
@@ -318,7 +318,7 @@ impl Drop for ClientStream {
     }
 }
 
-fn read_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::net::IpAddr) -> ClientSetup {
+fn parse_client_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::net::IpAddr) -> ClientSetup {
     let labels = read_labels(&setup.labels);
     let app_name = ["AppName", "app"]
         .iter()

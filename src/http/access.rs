@@ -188,7 +188,7 @@ fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("username")?.to_owned(),
         call.params.required("password")?.to_owned(),
     );
-    run_access_change(call, "create user ok!", move |services, caller| async move {
+    await_change_and_reply(call, "create user ok!", move |services, caller| async move {
         services
             .access
             .accounts
@@ -219,7 +219,7 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
         return Err(Error::missing_parameter("oldPassword"));
     }
     let from = guard::trusted_client_ip(call.request);
-    run_access_change(call, "update user ok!", move |services, caller| async move {
+    await_change_and_reply(call, "update user ok!", move |services, caller| async move {
         let access = &services.access;
         if let Some(old) = old {
             access.confirm_password(&user, &old, from).await?;
@@ -233,7 +233,7 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
-    run_access_change(call, "delete user ok!", move |services, caller| async move {
+    await_change_and_reply(call, "delete user ok!", move |services, caller| async move {
         services.access.accounts.delete_user(&user, &caller).await
     })
 }
@@ -244,7 +244,7 @@ fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("role")?.to_owned(),
         call.params.required("username")?.to_owned(),
     );
-    run_access_change(call, "add role ok!", move |services, caller| async move {
+    await_change_and_reply(call, "add role ok!", move |services, caller| async move {
         services.access.accounts.bind_role(&role, &user, &caller).await
     })
 }
@@ -254,7 +254,7 @@ fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
-    run_access_change(call, done, move |services, caller| async move {
+    await_change_and_reply(call, done, move |services, caller| async move {
         services
             .access
             .accounts
@@ -279,7 +279,7 @@ fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Han
         call.params.required("resource")?.to_owned(),
     );
     let actions = call.params.required("action")?.to_owned();
-    run_access_change(call, done, move |services, caller| async move {
+    await_change_and_reply(call, done, move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
@@ -290,7 +290,7 @@ fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Han
 }
 
 /// Waits for a user, role or permission change to complete and responds with `done`.
-fn run_access_change<Work>(
+fn await_change_and_reply<Work>(
     call: Call<'_>,
     done: impl Into<String>,
     work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
@@ -304,7 +304,7 @@ where
 }
 
 fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
-    list_access_page(call, |access, wanted, page| {
+    paginated_list_reply(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
         access.accounts.users(wanted, page).map(shown)
@@ -312,7 +312,7 @@ fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
-    list_access_page(call, |access, wanted, page| {
+    paginated_list_reply(call, |access, wanted, page| {
         access
             .accounts
             .role_bindings(wanted, page)
@@ -325,7 +325,7 @@ fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
         return has_permission(call);
     }
-    list_access_page(call, |access, wanted, page| {
+    paginated_list_reply(call, |access, wanted, page| {
         let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
         access.accounts.permissions(wanted, page).map(shown)
     })
@@ -344,7 +344,7 @@ fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
 }
 
-fn list_access_page(
+fn paginated_list_reply(
     call: Call<'_>,
     list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
 ) -> Result<HandlerOutput> {
@@ -371,7 +371,7 @@ fn search_user_names(call: Call<'_>) -> Result<HandlerOutput> {
         .services
         .access
         .accounts
-        .users(&wanted, name_search_page())
+        .users(&wanted, autocomplete_page_request())
         .items;
     call.reply(names)
 }
@@ -387,7 +387,7 @@ fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
         .services
         .access
         .accounts
-        .role_bindings(&wanted, name_search_page())
+        .role_bindings(&wanted, autocomplete_page_request())
         .items
         .into_iter()
         .map(|(role, _)| role)
@@ -399,7 +399,7 @@ fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The page size for name searches. Forms use the response for autocompletion, and some tools treat it as the complete
 /// list.
-fn name_search_page() -> PageRequest {
+fn autocomplete_page_request() -> PageRequest {
     PageRequest {
         number: 1,
         size: usize::MAX,

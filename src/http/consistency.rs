@@ -23,7 +23,7 @@ pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
 /// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for
 /// a write that first compares its input with the stored data. On stale state, such a write could succeed as
 /// a no-op.
-pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
+pub(super) fn needs_linearizable_read(call: &Call<'_>) -> bool {
     let route = call.route;
     match (route.method, route.required_data) {
         (Verb::Get, needs) => {

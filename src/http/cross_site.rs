@@ -20,7 +20,7 @@ const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test
 pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
-    let reason = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
+    let reason = if !node.trusted.hosts.is_empty() && !is_allowed_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
     } else if call.identity == Identity::Anonymous
         && is_write_route(call.route)
@@ -72,7 +72,7 @@ fn is_cross_site(request: &Request) -> bool {
 }
 
 /// Whether the name in `Host` is safe from DNS rebinding, in which another site resolves its own name to this server.
-fn is_known_host(request: &Request, allowed: &[String]) -> bool {
+fn is_allowed_host(request: &Request, allowed: &[String]) -> bool {
     let host = without_port(request.header("host").unwrap_or_default()).to_ascii_lowercase();
     !host.contains('.')
         || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()

@@ -156,7 +156,7 @@ impl Dialect {
             let TextError { status: code, text } = api_code::to_v1_error(error);
             let content_type = (self == Dialect::V1Config).then_some(JSON_UTF8);
             let mut reply = reply::reply(status(code), content_type, text);
-            reply::no_cache(reply.headers_mut());
+            reply::disable_caching(reply.headers_mut());
             return reply;
         }
         let text = |TextError { status: code, text }| reply::reply(status(code), Some(TEXT), text);

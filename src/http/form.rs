@@ -154,7 +154,7 @@ impl<'a> Params<'a> {
     }
 
     /// Joins all values of the first of these parameters that is present: `ids=1,2&ids=3` yields `1,2,3`.
-    pub(super) fn list(&self, names: &[&str]) -> Option<Cow<'_, str>> {
+    pub(super) fn joined_values(&self, names: &[&str]) -> Option<Cow<'_, str>> {
         names.iter().find_map(|name| {
             #[cfg(feature = "openapi")]
             self.recorder.record(name);
@@ -171,7 +171,7 @@ impl<'a> Params<'a> {
 
     /// The elements of a comma-separated list parameter, without blank ones.
     pub(super) fn list_elements(&self, name: &str) -> Vec<String> {
-        let list = self.list(&[name]).unwrap_or_default();
+        let list = self.joined_values(&[name]).unwrap_or_default();
         let texts = list.split(',').map(str::trim).filter(|text| !text.is_empty());
         texts.map(str::to_owned).collect()
     }
@@ -211,8 +211,8 @@ impl<'a> Params<'a> {
     }
 
     /// Whether this request names the default namespace `public` or leaves it empty.
-    pub(super) fn namespace_spelling(&self) -> NamespaceSpelling {
-        NamespaceSpelling(match self.namespace() {
+    pub(super) fn default_namespace_id(&self) -> DefaultNamespaceId {
+        DefaultNamespaceId(match self.namespace() {
             Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,
             _ => "",
         })
@@ -316,10 +316,10 @@ fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
 /// The ID of the default namespace as spelled in the request. API v1 and v2 responses echo it, because clients compare
 /// it with their own.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct NamespaceSpelling(&'static str);
+pub(super) struct DefaultNamespaceId(&'static str);
 
-impl NamespaceSpelling {
-    pub(super) fn namespace_for(self, key: &ConfigKey) -> &str {
+impl DefaultNamespaceId {
+    pub(super) fn id_for_response(self, key: &ConfigKey) -> &str {
         Some(key.namespace())
             .filter(|id| !id.is_empty())
             .unwrap_or(self.0)

@@ -91,7 +91,7 @@ fn check_route_permissions(
                 let resource = Resource {
                     group: group.as_deref(),
                     name: data_id.as_deref(),
-                    ..Resource::all(Kind::Config, namespace.as_str())
+                    ..Resource::all_in_namespace(Kind::Config, namespace.as_str())
                 };
                 permit(AccessRequirement::Resource(resource, action))
             }
@@ -107,7 +107,7 @@ fn check_route_permissions(
                 .filter(|text| !text.is_empty());
             let resource = Resource {
                 group,
-                ..Resource::all(Kind::Naming, namespace.as_str())
+                ..Resource::all_in_namespace(Kind::Naming, namespace.as_str())
             };
             permit(AccessRequirement::Resource(resource, action))
         }
@@ -158,7 +158,7 @@ pub(super) async fn authorize_request(
     let check = || identify_and_check(services, area, route, request, params);
     match route.method {
         Verb::Get => check().await.map(|(who, _)| (who, None)),
-        _ => services.access.authorize(area, check).await,
+        _ => services.access.authorize_write(area, check).await,
     }
 }
 
@@ -180,10 +180,10 @@ async fn identify_and_check(
     let (from, by_password) = (trusted_client_ip(request), credentials.token.is_none());
     if route.access == Access::Shown && services.ai.store.is_public {
         // A client with valid credentials sees more than an anonymous one.
-        let who = access.identify(&credentials, from).await;
+        let who = access.authenticate(&credentials, from).await;
         return Ok((who.unwrap_or_default(), by_password));
     }
-    let attempt = async || match access.identify(&credentials, from).await {
+    let attempt = async || match access.authenticate(&credentials, from).await {
         Ok(who) => {
             let checked = check_route_permissions(access, &who, route.access, params);
             let is_outside = area != ApiArea::Applications && access.is_console_login_denied(&who);
@@ -197,7 +197,7 @@ async fn identify_and_check(
     };
     let (mut who, mut checked) = attempt().await;
     if let Err(denied) = checked
-        && Box::pin(access.should_recheck(&credentials, denied)).await
+        && Box::pin(access.catch_up_before_denial(&credentials, denied)).await
     {
         (who, checked) = attempt().await;
     }
@@ -205,7 +205,7 @@ async fn identify_and_check(
         return Ok((who, by_password));
     };
     let (user, reason) = access.explain_rejection(&who, &credentials, denied);
-    let refusable = unauthorized_request(route, request, &user);
+    let refusable = describe_unauthorized_request(route, request, &user);
     if is_observed {
         access.unauthorized_requests.record_served(&refusable, reason);
         return Ok((who, by_password));
@@ -309,7 +309,7 @@ pub(super) fn denied_reply(route: &Route, path: &str, denied: AccessDenied) -> R
     reply
 }
 
-fn unauthorized_request<'a>(
+fn describe_unauthorized_request<'a>(
     route: &'static Route,
     request: &'a Request,
     user: &'a str,

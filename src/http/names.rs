@@ -85,7 +85,7 @@ impl Call<'_> {
 
     /// Like [`Call::service_key`], for v1 and v2 routes where the Java server's framework reports a missing name with a
     /// different message. In v3 there is no difference.
-    pub(super) fn service_with_spring_errors(&self) -> Result<ServiceKey> {
+    pub(super) fn service_key_with_spring_errors(&self) -> Result<ServiceKey> {
         if self.params.get("serviceName").is_none() {
             return Err(Error::missing_parameter("serviceName"));
         }

@@ -88,7 +88,7 @@ pub fn error_schema(generator: &mut SchemaGenerator) -> Schema {
 }
 
 /// Describes a JSON response in the API v3 envelope.
-pub(super) const fn data<T: JsonSchema>() -> Response {
+pub(super) const fn v3_json<T: JsonSchema>() -> Response {
     Response::Json(CodedJson::<String, T>::json_schema)
 }
 
@@ -103,9 +103,9 @@ pub(super) const fn json_lines<T: JsonSchema>() -> Response {
 }
 
 /// The type of a parameter whose value is `T`, encoded as JSON.
-pub(super) struct Encoded<T>(PhantomData<T>);
+pub(super) struct JsonEncoded<T>(PhantomData<T>);
 
-impl<T: JsonSchema> JsonSchema for Encoded<T> {
+impl<T: JsonSchema> JsonSchema for JsonEncoded<T> {
     fn inline_schema() -> bool {
         true
     }

@@ -10,7 +10,7 @@ use engine::error::{Error, Result};
 impl Call<'_> {
     /// The caller of a route that can only publish immediately. Other release options are rejected, because ignoring
     /// them would publish a change that was meant as a dry run.
-    pub(super) fn immediate_caller(&self) -> Result<Caller> {
+    pub(super) fn caller_for_immediate_publish(&self) -> Result<Caller> {
         let is_set = |name| {
             self.params
                 .get(name)

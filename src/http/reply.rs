@@ -122,7 +122,7 @@ pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
 }
 
 /// Prevents proxies and clients from caching the response.
-pub(super) fn no_cache(headers: &mut HeaderMap) {
+pub(super) fn disable_caching(headers: &mut HeaderMap) {
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));
     headers.insert(EXPIRES, HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache,no-store"));

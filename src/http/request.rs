@@ -118,7 +118,7 @@ impl Request {
     /// else that of the connection. The client can then choose it freely, so it must not be used for access control.
     pub(super) fn client_ip(&self) -> String {
         let address = match self.proxying {
-            ProxyInfo::Unchecked => match self.claimed_ip() {
+            ProxyInfo::Unchecked => match self.client_ip_from_headers() {
                 Some(claimed) => return claimed.to_owned(),
                 None => self.peer.ip(),
             },
@@ -128,7 +128,7 @@ impl Request {
         address.to_canonical().to_string()
     }
 
-    fn claimed_ip(&self) -> Option<&str> {
+    fn client_ip_from_headers(&self) -> Option<&str> {
         let forwarded = self
             .header("x-forwarded-for")
             .and_then(|list| list.split(',').next());
@@ -168,7 +168,7 @@ pub(super) fn strip_context_path(path: &str) -> &str {
 pub(super) mod tests {
     use super::*;
 
-    pub(crate) fn request(
+    pub(crate) fn test_request(
         method: Method,
         uri: &str,
         headers: &[(&'static str, &str)],
@@ -194,19 +194,19 @@ pub(super) mod tests {
     fn only_form_bodies_provide_parameters() {
         let form = [("content-type", "Application/X-WWW-form-urlencoded; charset=UTF-8")];
         assert_eq!(
-            request(Method::POST, "/", &form, "a=1")
+            test_request(Method::POST, "/", &form, "a=1")
                 .params()
                 .unwrap()
                 .get("a"),
             Some("1")
         );
         assert_eq!(
-            request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
+            test_request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
             Some("1")
         );
         let json = [("content-type", "application/json")];
         assert_eq!(
-            request(Method::POST, "/?b=2", &json, "a=1")
+            test_request(Method::POST, "/?b=2", &json, "a=1")
                 .params()
                 .unwrap()
                 .get("a"),
@@ -214,14 +214,14 @@ pub(super) mod tests {
         );
         let parts = [("content-type", "multipart/form-data; boundary=b")];
         let body = "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n1&c=%zz\r\n--b--";
-        let request = request(Method::DELETE, "/?b=2", &parts, body);
+        let request = test_request(Method::DELETE, "/?b=2", &parts, body);
         let params = request.params().expect("a form");
         assert_eq!((params.get("a"), params.get("b")), (Some("1&c=%zz"), Some("2")));
     }
 
     #[test]
     fn last_path_segment_is_decoded() {
-        let last = |uri: &str| request(Method::GET, uri, &[], "").last_segment();
+        let last = |uri: &str| test_request(Method::GET, uri, &[], "").last_segment();
         assert_eq!(last("/a/g%40%40s?x=1"), Ok("g@@s".to_owned()));
         assert_eq!(last("/a/b+c/"), Ok("b+c".to_owned()));
         assert!(last("/a/%f").is_err());
@@ -230,7 +230,7 @@ pub(super) mod tests {
 
     #[test]
     fn client_ip_prefers_forwarding_headers() {
-        let ip = |headers: &[(&'static str, &str)]| request(Method::GET, "/", headers, "").client_ip();
+        let ip = |headers: &[(&'static str, &str)]| test_request(Method::GET, "/", headers, "").client_ip();
         assert_eq!(ip(&[]), "10.0.0.9");
         assert_eq!(ip(&[("x-real-ip", "10.1.1.1")]), "10.1.1.1");
         assert_eq!(
@@ -246,7 +246,7 @@ pub(super) mod tests {
     #[test]
     fn notification_address_comes_from_connection_or_trusted_proxy() {
         let headers = [("x-forwarded-for", "10.2.2.2")];
-        let mut request = request(Method::GET, "/", &headers, "");
+        let mut request = test_request(Method::GET, "/", &headers, "");
         let mut seen = |proxying: ProxyInfo| {
             request.proxying = proxying;
             (

@@ -39,12 +39,12 @@ pub(super) enum Content {
 }
 
 /// Bytes of a [`Content::Counted`] on their way to the socket.
-struct CountedBytes {
+struct BytesWithPermit {
     bytes: Bytes,
     _permit: Arc<ExpensiveReadPermit>,
 }
 
-impl AsRef<[u8]> for CountedBytes {
+impl AsRef<[u8]> for BytesWithPermit {
     fn as_ref(&self) -> &[u8] {
         &self.bytes
     }
@@ -176,7 +176,7 @@ impl Body for Content {
             }),
             Content::Counted(content, room) => Pin::new(&mut **content).poll_frame(context).map_ok(|frame| {
                 let _permit = Arc::clone(room);
-                frame.map_data(|bytes| Bytes::from_owner(CountedBytes { bytes, _permit }))
+                frame.map_data(|bytes| Bytes::from_owner(BytesWithPermit { bytes, _permit }))
             }),
         }
     }

@@ -161,7 +161,7 @@ impl Access {
     /// check used, for [`Caller::authorization`].
     ///
     /// [`Caller::authorization`]: crate::service::Caller::authorization
-    pub(crate) async fn authorize<Refusal, Check>(
+    pub(crate) async fn authorize_write<Refusal, Check>(
         &self,
         area: ApiArea,
         check: impl Fn() -> Check,
@@ -210,7 +210,7 @@ impl Access {
     ///
     /// # Errors
     /// The credentials are invalid.
-    pub async fn identify(
+    pub async fn authenticate(
         &self,
         credentials: &Credentials<'_>,
         from: IpAddr,
@@ -249,7 +249,7 @@ impl Access {
             token,
             ..Credentials::default()
         };
-        self.identify(&credentials, from).await.unwrap_or_default()
+        self.authenticate(&credentials, from).await.unwrap_or_default()
     }
 
     /// True for administrators, and for the command line on this machine.
@@ -329,7 +329,7 @@ impl Access {
     /// Catches up with the leader before a client is rejected. The user, password or permission may have just
     /// been changed through another node. All waiting requests share one ReadIndex. Returns whether the check
     /// must be repeated.
-    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
+    pub async fn catch_up_before_denial(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
             AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,
             // Password checks catch up with the leader by themselves, so they are not repeated.

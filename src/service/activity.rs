@@ -103,7 +103,7 @@ impl Services {
     ///
     /// # Errors
     /// Reading from storage fails.
-    pub fn activity(
+    pub fn activity_feed(
         &self,
         permissions: &CallerPermissions,
         wanted: &ActivityFilter,
@@ -147,7 +147,7 @@ impl Services {
         failed.map(|()| page)
     }
 
-    /// Writes all changes of [`Services::activity`], as one line of JSON each.
+    /// Writes all changes of [`Services::activity_feed`], as one line of JSON each.
     ///
     /// # Errors
     /// Reading from storage fails, or writing to `out` fails.
@@ -159,7 +159,7 @@ impl Services {
     ) -> io::Result<()> {
         let mut below = None;
         loop {
-            let page = self.activity(permissions, wanted, below, EXPORT_BATCH_SIZE);
+            let page = self.activity_feed(permissions, wanted, below, EXPORT_BATCH_SIZE);
             let page = page.map_err(io::Error::other)?;
             for change in &page.items {
                 serde_json::to_writer(&mut *out, change)?;
@@ -191,7 +191,7 @@ impl Services {
                 if let Some(name) = &name {
                     kind = StoredKind::from_config_group(group);
                     version = version_from_config_key(&key, name);
-                    shown_action = Some(ai_action(&key, action == Action::ConfigRemove));
+                    shown_action = Some(ai_action_name(&key, action == Action::ConfigRemove));
                 }
             }
             (StoredKind::Prompt | StoredKind::Skill, ..) => {
@@ -265,20 +265,20 @@ impl Services {
             subject.item.map(|(group, name)| Resource {
                 group: Some(group),
                 name: Some(name),
-                ..Resource::all(kind, id.as_str())
+                ..Resource::all_in_namespace(kind, id.as_str())
             })
         };
         let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.is_visible(&config));
         Ok(match subject.kind {
             StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
-                name.is_some_and(|name| sight.ai.is_visible(&Resource::ai(&id, Some(name)))) || shows_config()
+                name.is_some_and(|name| sight.ai.is_visible(&Resource::for_ai_resource(&id, Some(name)))) || shows_config()
             }
             StoredKind::Service | StoredKind::Override => {
                 item(Kind::Naming).is_some_and(|service| sight.services.is_visible(&service))
             }
             StoredKind::Proposal => {
                 let stored =
-                    Record::parse_proposal_number(target).map(|(id, _)| self.configs.state.proposal(id));
+                    Record::parse_proposal_id(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(table_read_error)?.flatten() {
                     // A proposal's reason may mention any config in it, so visibility depends on all of these
                     // configs.
@@ -380,7 +380,7 @@ fn version_from_config_key(key: &ConfigKey, name: &str) -> Option<String> {
 
 /// Returns the action name for a change of an AI registry config. The tool and resource configs of an MCP
 /// server are also removed when a version is released again without them.
-fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
+fn ai_action_name(key: &ConfigKey, is_removed: bool) -> &'static str {
     let is_deleted = is_removed && ![mcp::MCP_TOOLS_GROUP, mcp::MCP_RESOURCES_GROUP].contains(&key.group());
     match (StoredKind::from_config_group(key.group()), is_deleted) {
         (StoredKind::Agent, true) => "agent.delete",

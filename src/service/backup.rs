@@ -14,7 +14,7 @@ use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 use engine::settings;
 
 /// Timeout for confirming with a quorum that this node is up to date.
@@ -100,14 +100,14 @@ impl Backups {
         }
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let results = self.results();
         // Without automatic backups the metric is omitted, so that no stale-backup alert fires.
         let good_s = match &self.schedule {
             Some(_) => results.good_ms as f64 / 1_000.0,
             None => f64::NAN,
         };
-        page.add_number(&names::BACKUP_TIME, &[], good_s);
+        page.add_float(&names::BACKUP_TIME, &[], good_s);
         page.add_integer(&names::BACKUP_FAILURES, &[], results.failures);
     }
 
@@ -145,8 +145,8 @@ impl Backups {
     ///
     /// # Errors
     /// A table of this node is corrupt.
-    pub fn check_tables(&self) -> engine::error::Result<()> {
-        match self.state.verifier().latest_report().state.first() {
+    pub fn check_for_corruption(&self) -> engine::error::Result<()> {
+        match self.state.table_verifier().latest_report().state.first() {
             Some(damage) => Err(engine::error::Error::Unavailable(format!(
                 "this node cannot create a backup because a file is corrupt ({damage}): see `rnacos cluster status`"
             ))),

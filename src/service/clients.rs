@@ -20,7 +20,7 @@ use serde_json::Value;
 
 use self::admission::Admission;
 use self::expensive_reads::ExpensiveReadLimiter;
-use self::limits::Limits;
+use self::limits::ClientRateLimits;
 use self::processes::ClientProcess;
 use self::recent_disconnects::RecentDisconnects;
 use self::request_stats::ClientRequestStats;
@@ -136,7 +136,7 @@ pub struct Clients {
     /// Admission control, which throttles the requests of some clients.
     pub admission: Arc<Admission>,
     /// The rate limits that operators have set.
-    pub limits: Limits,
+    pub limits: ClientRateLimits,
     /// Limits the concurrency and memory of searches, exports and downloads.
     pub expensive_reads: Arc<ExpensiveReadLimiter>,
     /// Recently closed connections.
@@ -158,7 +158,7 @@ impl Clients {
             log: shared.log.clone(),
             metrics: Arc::clone(&shared.metrics),
             tasks: shared.stopping.clone(),
-            limits: Limits::new(shared, Arc::clone(&admission)),
+            limits: ClientRateLimits::new(shared, Arc::clone(&admission)),
             expensive_reads: Arc::new(ExpensiveReadLimiter::new(processors, counts)),
             admission,
             node: Arc::clone(&shared.node),

@@ -22,7 +22,7 @@ use bytes::Bytes;
 pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::request::to_request_error;
-pub use self::request::{NewConfig, NewGrayVersion, RawConfigName};
+pub use self::request::{PublishRequest, NewGrayVersion, RawConfigName};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
@@ -159,15 +159,15 @@ impl Configs {
     ///
     /// # Errors
     /// The request is invalid; nothing was done.
-    pub fn prepare_publish(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
+    pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<Publication> {
         let key = self.validated_key(&new)?;
         bugs::inject_publish_bug(&mut new);
         Ok(self.build_publication(key, new, caller))
     }
 
-    fn build_publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
+    fn build_publication(&self, key: ConfigKey, new: PublishRequest<'_>, caller: &Caller) -> Publication {
         let version = new.version_selector();
-        let NewConfig {
+        let PublishRequest {
             name: _,
             content,
             tag: _,
@@ -231,7 +231,7 @@ impl Configs {
     }
 
     /// Validates a publish request, and returns the key of its config.
-    fn validated_key(&self, new: &NewConfig<'_>) -> Result<ConfigKey> {
+    fn validated_key(&self, new: &PublishRequest<'_>) -> Result<ConfigKey> {
         let name = new.name;
         name.check_characters()?;
         if name.data_id.is_none() || name.group.is_none() {
@@ -273,8 +273,8 @@ impl Configs {
         let entry = &known.entry;
         let content = String::from_utf8_lossy(&entry.content);
         let known =
-            NewConfig::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
-        let new = NewConfig {
+            PublishRequest::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
+        let new = PublishRequest {
             cas_md5: Some(entry.md5_hex.as_str()),
             description: description.or(known.description),
             config_tags: tags.map(Cow::Borrowed).or(known.config_tags),
@@ -309,7 +309,7 @@ impl Configs {
     /// # Errors
     /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
     /// changed.
-    pub fn check_addresses(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
+    pub fn check_gray_rule_addresses(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
         let VersionSelector::Gray { name, rule } = gray.version_selector() else {
             return Ok(());
         };

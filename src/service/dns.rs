@@ -20,12 +20,12 @@ const CASE_CONFLICTS_MAX: usize = 10;
 
 /// Resolves DNS names to services. Exists only on a node with a DNS port.
 #[derive(Debug)]
-pub struct Dns {
+pub struct DnsResolver {
     /// Address, suffix and TTL.
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
     pub(super) counters: Arc<metrics::DnsMetrics>,
-    /// The namespaces that are served unless [`Dns::serves_no_namespace`].
+    /// The namespaces that are served unless [`DnsResolver::serves_no_namespace`].
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -46,7 +46,7 @@ pub struct ServiceDnsNames {
     pub case_conflicts: Vec<ServiceKey>,
 }
 
-impl Dns {
+impl DnsResolver {
     /// Creates the resolver for the services in the registry.
     pub fn new(
         shared: &SharedDependencies,
@@ -54,9 +54,9 @@ impl Dns {
         counters: Arc<metrics::DnsMetrics>,
         access: Arc<Access>,
         registry: Arc<ServiceRegistry>,
-    ) -> Dns {
+    ) -> DnsResolver {
         let public = || Namespaces::Only(vec![NamespaceId::default()]);
-        let dns = Dns {
+        let dns = DnsResolver {
             namespaces: settings.namespaces.clone().unwrap_or_else(public),
             settings,
             counters,
@@ -98,7 +98,7 @@ impl Dns {
 
     /// True if this node knows all services. Only then may it report that a name does not exist.
     fn is_registry_complete(&self) -> bool {
-        self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
+        self.readiness.is_up_to_date() && self.registry.discovery.readiness() == discovery::Readiness::Ready
     }
 
     /// Whether a starting node may already serve this DNS entry. It serves the same services as over gRPC.

@@ -73,7 +73,7 @@ use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Manages syncing with a remote registry, and reports its progress.
 #[derive(Debug)]
@@ -220,7 +220,7 @@ impl RegistrySync {
         })?;
         let now_ms = clock::wall_ms();
         Ok(Some(SyncStatus {
-            url: task.public_url().into(),
+            url: task.redacted_url().into(),
             user: task.user,
             phase: task.phase.as_str(),
             decides: match task.conflict_winner {
@@ -242,7 +242,7 @@ impl RegistrySync {
 
     fn for_each_conflict(
         &self,
-        mut found: impl FnMut(SyncKey, domain::follow::BaseMd5s, domain::model::Md5),
+        mut found: impl FnMut(SyncKey, domain::follow::LastSyncedMd5Pair, domain::model::Md5),
     ) -> Result<()> {
         let read = self.state.for_each_sync_record(|about, note| {
             if let SyncRecord::InSync {
@@ -289,7 +289,7 @@ impl RegistrySync {
         self.cached_task.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let seen = self.cached_task().clone();
         let now_ms = clock::wall_ms();
         // Omit the lag metric when no sync is running, so that no alert fires.
@@ -303,7 +303,7 @@ impl RegistrySync {
         };
         let is_read_only = seen.as_ref().is_some_and(|(task, _)| task.is_read_only);
         let report = seen.map(|(_, report)| report);
-        page.add_number(&names::FOLLOW_LAG, &[], lag_s);
+        page.add_float(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
         let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
         let stale = report.stale_item_count(is_read_only, now_ms);
@@ -312,7 +312,7 @@ impl RegistrySync {
         page.add_integer(&names::FOLLOW_WAITING, &[], report.pending_removal_count());
         page.add_integer(&names::FOLLOW_STALE, &[], stale);
         page.add_integer(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
-        page.add_number(
+        page.add_float(
             &names::FOLLOW_STANDSTILL,
             &[],
             report.standstill_ms as f64 / 1_000.0,

@@ -29,7 +29,7 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
     FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, MATCHES_MAX, Outbox, PushFailureAction,
-    RunningPushes,
+    InFlightPushes,
 };
 
 pub use self::watchable::Watchable;
@@ -204,7 +204,7 @@ impl Services {
         pusher: &impl FuzzyPusher,
     ) {
         let mut teller = FuzzyNotifier::default();
-        let mut in_flight = RunningPushes::default();
+        let mut in_flight = InFlightPushes::default();
         loop {
             while let Some((subject, _)) = teller.outbox.take_next_push() {
                 let exists = |key: &K| K::exists(self, key);
@@ -220,7 +220,7 @@ impl Services {
             let rest_ends = teller.outbox.next_deadline();
             tokio::select! {
                 marks = watch.watcher.wait_for_changes() => {
-                    self.process_updates(watch, &mut teller, marks).await;
+                    self.process_fuzzy_updates(watch, &mut teller, marks).await;
                 }
                 ended = in_flight.next_completed() => for ((subject, sent), taken) in ended {
                     let exists = |key: &K| K::exists(self, key);
@@ -237,7 +237,7 @@ impl Services {
     }
 
     /// Processes a connection's new fuzzy watch requests and pending changes.
-    async fn process_updates<K: Watchable>(
+    async fn process_fuzzy_updates<K: Watchable>(
         self: &Arc<Self>,
         watch: &FuzzyWatch<K>,
         teller: &mut FuzzyNotifier<K>,
@@ -319,7 +319,7 @@ impl<K: GroupedKey> FuzzyWatch<K> {
         let wanted = wanted.patterns.entry(Arc::clone(text));
         let wanted = wanted.or_insert_with(|| RequestedPattern {
             request: None,
-            visible: VisibilityFilter::nothing(),
+            visible: VisibilityFilter::deny_all(),
             is_changed: false,
         });
         wanted.update_visibility(visible);
@@ -498,11 +498,11 @@ impl<K: Watchable> FuzzyNotifier<K> {
         };
         for batch in 0..sync.batches.len() {
             let subject = FuzzyPushKey::Batch(Arc::clone(&text), sync.number, batch);
-            self.outbox.mark_pending(subject, clock::now());
+            self.outbox.enqueue(subject, clock::now());
         }
         if sync.batches.is_empty() && sync.initializing {
             let finish = FuzzyPushKey::Finish(Arc::clone(&text), sync.number);
-            self.outbox.mark_pending(finish, clock::now());
+            self.outbox.enqueue(finish, clock::now());
         }
         let known = PatternState {
             pattern: output.pattern,
@@ -529,7 +529,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         let differing = known.keys.symmetric_difference(matched);
         for key in differing.filter(|key| known.is_watched_and_visible(key)) {
             self.outbox
-                .mark_pending(FuzzyPushKey::Change(key.clone()), clock::now());
+                .enqueue(FuzzyPushKey::Change(key.clone()), clock::now());
         }
     }
 
@@ -542,7 +542,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
             .filter(|known| known.is_watched_and_visible(key));
         if watches.any(|known| known.keys.contains(key) != exists) {
             self.outbox
-                .mark_pending(FuzzyPushKey::Change(key.clone()), clock::now());
+                .enqueue(FuzzyPushKey::Change(key.clone()), clock::now());
         }
     }
 
@@ -615,7 +615,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
                 }
             }
             if exists(&key) != output {
-                self.outbox.mark_pending(FuzzyPushKey::Change(key), clock::now());
+                self.outbox.enqueue(FuzzyPushKey::Change(key), clock::now());
             }
         }
         if let FuzzyPushKey::Batch(text, number, _) = subject {
@@ -634,7 +634,7 @@ impl<K: Watchable> FuzzyNotifier<K> {
         sync.remaining = sync.remaining.saturating_sub(1);
         if sync.remaining == 0 && sync.initializing {
             let finish = FuzzyPushKey::Finish(Arc::clone(text), number);
-            self.outbox.mark_pending(finish, clock::now());
+            self.outbox.enqueue(finish, clock::now());
         }
     }
 }

@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
-use migration::sync_base::{Drift, base_key_and_md5};
+use migration::sync_base::{Drift, sync_key_and_md5};
 
 pub use self::accounts::DryRunAccounts;
 pub use self::job::{ImportJobs, JobStatus};
@@ -26,7 +26,7 @@ use super::config::Configs;
 use super::follow::RegistrySync;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5};
+use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -88,7 +88,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn owning_config((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
+fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -134,14 +134,14 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let Some(registry) = options.registry.filter(|_| self.follow.supports_sync_base()) else {
+        let Some(registry) = options.registry.filter(|_| self.follow.supports_last_synced_state()) else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;
         };
-        let subjects: Vec<_> = items.iter().map(base_key_and_md5).collect();
+        let subjects: Vec<_> = items.iter().map(sync_key_and_md5).collect();
         let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
-        let bases = self.follow.base_entries(keys.collect()).await?;
+        let bases = self.follow.last_synced_entries(keys.collect()).await?;
         let used = bases
             .into_iter()
             .map(|base| base.filter(|_| !options.ignores_base));
@@ -156,10 +156,10 @@ impl Importer {
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
                 done.outcome != Outcome::Refused && (is_written || self.local_md5(&key) == Some(md5));
-            let md5s = BaseMd5s::with_same_md5(md5);
-            is_agreed.then(|| (key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
+            let md5s = LastSyncedMd5Pair::with_same_md5(md5);
+            is_agreed.then(|| (key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
         });
-        self.follow.store_base(md5s.collect()).await?;
+        self.follow.store_last_synced_state(md5s.collect()).await?;
         Ok(done)
     }
 
@@ -171,7 +171,7 @@ impl Importer {
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| BaseMd5s::NAMESPACE_EXISTS.local),
+                .map(|_| LastSyncedMd5Pair::NAMESPACE_EXISTS.local),
             SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
@@ -182,7 +182,7 @@ impl Importer {
     /// Imports items, each with its last-synced state.
     async fn import_all(
         &self,
-        items: Vec<(Item, Option<BaseMd5s>)>,
+        items: Vec<(Item, Option<LastSyncedMd5Pair>)>,
         options: &ImportOptions,
     ) -> Result<Vec<ItemImportResult>> {
         let mut done = Vec::with_capacity(items.len());
@@ -220,11 +220,11 @@ impl Importer {
     async fn import_one(
         &self,
         item: Item,
-        base: Option<BaseMd5s>,
+        base: Option<LastSyncedMd5Pair>,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let drift = base.and_then(|base| {
-            let (about, md5) = base_key_and_md5(&item)?;
+            let (about, md5) = sync_key_and_md5(&item)?;
             Some(Drift::from_md5s(
                 md5,
                 self.local_md5(&about),
@@ -232,7 +232,7 @@ impl Importer {
             ))
         });
         let drift = drift.unwrap_or(Drift::None);
-        if let Some(kept) = drift.skip_result(options.overwrites) {
+        if let Some(kept) = drift.result_if_skipped(options.overwrites) {
             return Ok(kept);
         }
         let done = match item {
@@ -252,7 +252,7 @@ impl Importer {
         match done {
             Err(error) if is_transient(&error) => Err(error),
             Err(error) => Ok(ItemImportResult::new(Outcome::Refused, error.to_string())),
-            Ok(done) => Ok(drift.annotate(done)),
+            Ok(done) => Ok(drift.add_conflict_reason(done)),
         }
     }
 

@@ -73,8 +73,8 @@ impl Locks {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped before it completes.
-    pub async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
-        self.applied.wait_for_offers().await
+    pub async fn wait_for_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
+        self.applied.wait_for_lock_handoffs().await
     }
 
     /// Executes an operation on a lock.
@@ -208,10 +208,10 @@ impl AppliedLocks {
     }
 
     /// Waits for free locks and returns each with the waiting client to notify.
-    async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
+    async fn wait_for_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
         loop {
             let offered = self.offered.notified();
-            let offers = self.take_offers();
+            let offers = self.take_lock_handoffs();
             if !offers.is_empty() {
                 return offers;
             }
@@ -219,7 +219,7 @@ impl AppliedLocks {
         }
     }
 
-    fn take_offers(&self) -> Vec<(LockKey, Waiter)> {
+    fn take_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
         let mut known = self.lock_table();
         let unannounced = std::mem::take(&mut known.unannounced).into_iter();
         let first = |key: LockKey| {

@@ -5,7 +5,7 @@ mod nacos;
 
 use super::services::Services;
 use engine::clock;
-use engine::metrics::{Buckets, DnsMetrics, Page, names, process};
+use engine::metrics::{HistogramSnapshot, DnsMetrics, MetricsWriter, names, process};
 
 impl Services {
     /// The page in the text format of Prometheus; `None` if metrics are disabled.
@@ -13,10 +13,10 @@ impl Services {
         if !self.operation.metrics.is_enabled {
             return None;
         }
-        let mut page = Page::new();
+        let mut page = MetricsWriter::new();
         page.add_integer(&names::BUILD, &[("version", env!("CARGO_PKG_VERSION"))], 1);
         let uptime = clock::now().saturating_duration_since(self.node.started);
-        page.add_number(&names::UPTIME, &[], uptime.as_secs_f64());
+        page.add_float(&names::UPTIME, &[], uptime.as_secs_f64());
         self.operation.metrics.http.render(&mut page);
         self.operation.metrics.grpc.render(&mut page);
         let status = self.cluster.log.consensus().status();
@@ -59,15 +59,15 @@ impl Services {
         page.add_integer(
             &names::REFUSABLE,
             &[],
-            self.access.unauthorized_requests.would_reject_count(),
+            self.access.unauthorized_requests.unenforced_denial_count(),
         );
         page.add_integer(
             &names::REFUSED,
             &[],
             self.access.unauthorized_requests.rejected_count(),
         );
-        let max = self.clients.request_stats.max_per_second(clock::now());
-        page.add_number(&names::BUSIEST_CLIENT, &[], max);
+        let max = self.clients.request_stats.max_request_rate(clock::now());
+        page.add_float(&names::BUSIEST_CLIENT, &[], max);
         self.clients.admission.render_metrics(&mut page);
         self.render_nacos_metrics(&mut page);
         process::render(&mut page);
@@ -80,12 +80,12 @@ impl Services {
     }
 
     /// Renders the numbers of configs, gray versions and namespaces.
-    fn render_config_metrics(&self, page: &mut Page) {
+    fn render_config_metrics(&self, page: &mut MetricsWriter) {
         page.add_integer(&names::CONFIGS, &[], self.configs.state.config_count() as u64);
         page.add_integer(
             &names::CONFIG_VARIANTS,
             &[],
-            self.configs.state.gray_count() as u64,
+            self.configs.state.gray_config_count() as u64,
         );
         page.add_integer(
             &names::NAMESPACES,
@@ -95,7 +95,7 @@ impl Services {
     }
 
     /// Metrics of notifications to listeners and subscribers.
-    fn render_push_metrics(&self, page: &mut Page) {
+    fn render_push_metrics(&self, page: &mut MetricsWriter) {
         let (waiting, keys, watches) = self.configs.push.watch_counts();
         page.add_integer(&names::PUSH_WAITING, &[], waiting as u64);
         page.add_integer(&names::PUSH_KEYS, &[], keys as u64);
@@ -108,7 +108,7 @@ impl Services {
         self.naming.subscribers.naming_push.metrics.render(page);
     }
 
-    fn render_log_metrics(&self, page: &mut Page) {
+    fn render_log_metrics(&self, page: &mut MetricsWriter) {
         use std::sync::atomic::Ordering::Relaxed;
         let log = &self.node.writer;
         page.add_integer(&names::LOG_SYNCS, &[], log.syncs.load(Relaxed));
@@ -126,7 +126,7 @@ impl Services {
         page.add_integer(&names::LOG_BYTES, &[], log.bytes.load(Relaxed));
         page.add_integer(&names::LOG_MARKS, &[], log.mark_writes.load(Relaxed));
         page.add_integer(&names::DISK_FREE, &[], log.free_bytes.load(Relaxed));
-        let verdict = self.configs.state.verifier().latest_report();
+        let verdict = self.configs.state.table_verifier().latest_report();
         page.add_integer(
             &names::TABLES_DAMAGED,
             &[],
@@ -144,8 +144,8 @@ impl Services {
 }
 
 /// Converts a histogram of the log writer to the unit of the metric.
-fn to_metric_buckets(counts: &[(Option<u64>, u64)], sum: u64, unit: f64) -> Buckets {
-    Buckets {
+fn to_metric_buckets(counts: &[(Option<u64>, u64)], sum: u64, unit: f64) -> HistogramSnapshot {
+    HistogramSnapshot {
         bounds: counts
             .iter()
             .filter_map(|(bound, _)| bound.map(|bound| bound as f64 * unit))

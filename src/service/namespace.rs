@@ -102,7 +102,7 @@ impl Namespaces {
         if key.is_default() {
             return Err(Error::NamespaceTaken { id });
         }
-        let wanted = validated_data(key, name, description)?;
+        let wanted = validated_namespace(key, name, description)?;
         if caller.release_options.is_dry_run {
             return Ok(());
         }
@@ -122,7 +122,7 @@ impl Namespaces {
     /// The name is invalid, or the Raft write fails.
     pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
-        let wanted = validated_data(key.clone(), name, description)?;
+        let wanted = validated_namespace(key.clone(), name, description)?;
         if key.is_default() {
             return Ok(());
         }
@@ -149,7 +149,7 @@ impl Namespaces {
     }
 }
 
-fn validated_data(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
+fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
     let id_is_possible = validate::namespace_id(id.as_str()).is_ok();
     if !id_is_possible {
         return Err(Error::NamespaceIllegal(format!(
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn ids_names_and_descriptions_are_checked() {
         let check =
-            |id: &str, name: &str, text: &str| validated_data(NamespaceId::new(id), name, text).map(drop);
+            |id: &str, name: &str, text: &str| validated_namespace(NamespaceId::new(id), name, text).map(drop);
         assert_eq!(check("a", "n", ""), Ok(()));
         assert_eq!(check("a", "名", "any text: #$%"), Ok(()));
         for (id, name) in [("a b", "n"), ("a", "n#"), ("a", " "), ("a", "")] {

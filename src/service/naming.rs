@@ -107,7 +107,7 @@ impl NewInstance<'_> {
     ///
     /// # Errors
     /// A value is invalid.
-    pub fn check(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
+    pub fn validate(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
         let endpoint = self.endpoint()?;
         validate::host(&endpoint.ip).map_err(illegal_name_error)?;
         let mut instance = Instance {
@@ -289,7 +289,7 @@ impl ServiceRegistry {
         bugs::inject_deregistration_bug(&mut endpoint);
         let kind = match kind.or_else(|| self.known_instance_kind(&service, &endpoint)) {
             Some(kind) => kind,
-            None => self.kind_after_catch_up(&service, &endpoint).await,
+            None => self.instance_kind_after_catch_up(&service, &endpoint).await,
         };
         match kind {
             Kind::Ephemeral => {
@@ -322,7 +322,7 @@ impl ServiceRegistry {
 
     /// Like [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still
     /// unknown, returns the default set by operators.
-    async fn kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
+    async fn instance_kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
@@ -397,7 +397,7 @@ impl ServiceRegistry {
         };
         let named = operation.service.grouped_name().to_owned();
         match self.discovery.handle_operation(operation).await {
-            OperationResult::WrongKind(holds) => Err(wrong_kind_error(&named, holds)),
+            OperationResult::WrongKind(holds) => Err(instance_kind_mismatch_error(&named, holds)),
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),
@@ -470,7 +470,7 @@ fn check_ready(readiness: Readiness) -> Result<()> {
     )))
 }
 
-pub(super) fn wrong_kind_error(service: &str, holds: Kind) -> Error {
+pub(super) fn instance_kind_mismatch_error(service: &str, holds: Kind) -> Error {
     let (other, kind) = match holds {
         Kind::Ephemeral => ("persistent", "ephemeral"),
         Kind::Persistent => ("ephemeral", "persistent"),

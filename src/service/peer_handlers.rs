@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::clients::LISTED_MAX;
-use super::peer_queries::{NamedService, PeerQuery, encode_json};
+use super::peer_queries::{QueriedService, PeerQuery, encode_json};
 use super::services::Services;
 use super::webhooks::local_alerts;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
@@ -54,7 +54,7 @@ impl Services {
                 encode_json(&self.configs.listeners.notify_outdated_locally(&key))
             }
             PeerQuery::ServiceNotes(services) => {
-                let services: Vec<_> = services.iter().map(NamedService::key).collect();
+                let services: Vec<_> = services.iter().map(QueriedService::key).collect();
                 encode_json(&self.naming.subscribers.local_service_stats(&services))
             }
             PeerQuery::Links(wanted) => encode_json(&self.local_client_dependencies(&wanted)),
@@ -74,9 +74,9 @@ impl Services {
                         .ok()?,
                 )
             }
-            PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_query(&ip)),
+            PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_configs_query(&ip)),
             PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
-            PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.rows()),
+            PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
             PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),
             PeerQuery::Logins {} => encode_json(&self.access.logins()),
             PeerQuery::LastLogins { users } => encode_json(&self.access.last_logins(&users)),
@@ -93,7 +93,7 @@ impl Services {
             }
             PeerQuery::DropKept {} => encode_json(&self.naming.proxied.drop_retained_instances_locally()),
             PeerQuery::Departed { at_ms, service, ip } => {
-                let service = service.as_ref().map(NamedService::key);
+                let service = service.as_ref().map(QueriedService::key);
                 encode_json(
                     &self
                         .clients

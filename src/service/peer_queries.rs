@@ -32,7 +32,7 @@ const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum PeerQuery {
-    /// The load of the node. Returns a [`Load`](super::cluster::nodes::Load).
+    /// The load of the node. Returns a [`NodeLoad`](super::cluster::nodes::NodeLoad).
     Load {},
     /// The subscribers of a service. Returns [`SubscriberList`](super::naming::subscribers::SubscriberList).
     Subscribers {
@@ -75,7 +75,7 @@ pub(super) enum PeerQuery {
         data_id: String,
     },
     /// Statistics of these services. Returns a list of `ServiceStats`.
-    ServiceNotes(Vec<NamedService>),
+    ServiceNotes(Vec<QueriedService>),
     /// The services and configs that these clients use. Returns a list of `ClientDependencies`.
     Links(DependencyQuery),
     /// The clients that would see a gray version of a config. Returns `GrayRuleMatches`.
@@ -154,7 +154,7 @@ pub(super) enum PeerQuery {
     /// The console sessions that were logged out. Returns a list as in [`PeerQuery::EndLogins`].
     EndedLogins {},
     /// Dismisses the report that a service has lost all instances. Returns null.
-    DismissLost(NamedService),
+    DismissLost(QueriedService),
     /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
     DropKept {},
     /// The connections that closed around a given time. Returns a list.
@@ -162,7 +162,7 @@ pub(super) enum PeerQuery {
         /// Approximate disconnect time, as Unix time in milliseconds.
         at_ms: i64,
         /// Selects the connections that had registered an instance of this service.
-        service: Option<NamedService>,
+        service: Option<QueriedService>,
         /// Without a service, selects the connections from this address that listened to configs.
         ip: String,
     },
@@ -187,7 +187,7 @@ pub(super) enum PeerQuery {
 /// Identifies a service in a peer query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct NamedService {
+pub(super) struct QueriedService {
     /// ID of the namespace.
     namespace: String,
     /// Group of the service.
@@ -196,9 +196,9 @@ pub(super) struct NamedService {
     service: String,
 }
 
-impl NamedService {
-    pub(super) fn from_key(service: &ServiceKey) -> NamedService {
-        NamedService {
+impl QueriedService {
+    pub(super) fn from_key(service: &ServiceKey) -> QueriedService {
+        QueriedService {
             namespace: service.namespace().to_owned(),
             group: service.group().to_owned(),
             service: service.name().to_owned(),
@@ -433,7 +433,7 @@ pub(super) async fn call_member(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::cluster::nodes::Load;
+    use crate::service::cluster::nodes::NodeLoad;
 
     #[test]
     fn queries_round_trip_and_unknown_ones_are_rejected() {
@@ -471,7 +471,7 @@ mod tests {
         }
         assert!(serde_json::from_slice::<PeerQuery>(br#"{"future":{}}"#).is_err());
         let more = br#"{"address":"a:1","clients":2,"newer":true}"#;
-        let load: Load = serde_json::from_slice(more).expect("what is known of it");
+        let load: NodeLoad = serde_json::from_slice(more).expect("what is known of it");
         assert_eq!((load.address.as_str(), load.clients), ("a:1", 2));
     }
 }

@@ -83,7 +83,7 @@ impl Proposals {
     pub async fn dry_run_edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
         self.prepare_edit(caller, &mut edit).await?;
         let author = caller.author();
-        self.read_tables(move |state| state.preview_warnings(edit, &author))
+        self.read_storage(move |state| state.preview_warnings(edit, &author))
             .await
     }
 
@@ -121,7 +121,7 @@ impl Proposals {
         };
         let proposed = change.proposed_changes();
         self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
-        self.check_changes_locally_owned(caller, &proposed)?;
+        self.check_namespaces_writable(caller, &proposed)?;
         let Some(known) = known else {
             return self
                 .prepare_new_proposal(caller, &mut change.edit, proposed)
@@ -130,7 +130,7 @@ impl Proposals {
         if !matches!(change.edit, Edit::Comment { .. }) {
             // Require the current proposal revision, because the permissions were checked for its contents.
             known
-                .check_open_revision(change.edit.target_id_and_revision().1)
+                .ensure_open_at_revision(change.edit.target_id_and_revision().1)
                 .map_err(rejection_error)?;
         }
         match &mut change.edit {
@@ -205,9 +205,9 @@ impl Proposals {
         Ok(())
     }
 
-    fn check_changes_locally_owned(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
+    fn check_namespaces_writable(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
         all.iter()
-            .try_for_each(|one| self.log.check_locally_owned(caller, &one.namespace()))
+            .try_for_each(|one| self.log.check_namespace_writable(caller, &one.namespace()))
     }
 
     async fn prepare_new_proposal(
@@ -238,7 +238,7 @@ impl Proposals {
             .account_id(caller.user());
         self.state
             .proposal_index()
-            .check_open_limit(caller.user(), account)
+            .check_open_proposal_limit(caller.user(), account)
             .map_err(|rejection| match rejection {
                 ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
                 rejection => rejection_error(rejection),
@@ -269,7 +269,7 @@ impl Proposals {
         }
         let has_rights = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
         time.is_guarded = has_rights && self.access.requires_auth(ApiArea::Access);
-        let timed = self.read_tables(Reader::scheduled_proposals).await?;
+        let timed = self.read_storage(Reader::scheduled_proposals).await?;
         match timed
             .iter()
             .find(|other| other.id != id && other.has_common_target(&proposed))
@@ -305,12 +305,12 @@ impl Proposals {
     /// Checks conditions that may have changed since a proposal was opened and that the state machine does not know.
     /// Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
-        self.check_changes_locally_owned(caller, &proposal.configs)?;
+        self.check_namespaces_writable(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {
             return self.check_rules(wanted).map(|()| false);
         }
         let id = proposal.id;
-        for step in self.read_tables(move |state| state.proposal_contents(id)).await? {
+        for step in self.read_storage(move |state| state.proposal_contents(id)).await? {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
@@ -333,7 +333,7 @@ impl Proposals {
             && self
                 .state
                 .approval_rules()
-                .is_replacement_as_strict(&namespace, rules)
+                .are_new_rules_at_least_as_strict(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
                 "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"
@@ -377,12 +377,12 @@ impl Proposals {
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {
-        let found = self.read_tables(move |state| state.proposal(id)).await?;
+        let found = self.read_storage(move |state| state.proposal(id)).await?;
         found.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
     /// Reads from storage on a blocking thread.
-    async fn read_tables<T: Send + 'static>(
+    async fn read_storage<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {

@@ -75,7 +75,7 @@ pub struct ReleaseResult {
 
 impl ReleaseResult {
     /// Merges the result of another part of a multi-part release.
-    pub fn add(&mut self, part: ReleaseResult) {
+    pub fn merge(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
             None => self.proposal = part.proposal,
@@ -148,7 +148,7 @@ impl Releases {
     fn check_release_permissions(&self, caller: &Caller, release: &Release) -> Result<()> {
         let action = caller.release_options.required_action();
         if let Some((namespace, name)) = &release.subject {
-            return self.check_permission(caller, Resource::ai(namespace, Some(name)), action);
+            return self.check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), action);
         }
         let mut keys = release.steps.iter().map(|step| step.key());
         keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
@@ -202,13 +202,13 @@ impl Releases {
         if let ReleaseEntryKind::Resource(put) = &release.entry_kind
             && put.resource.is_some()
         {
-            self.log.check_locally_owned(caller, &put.key.namespace)?;
+            self.log.check_namespace_writable(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
             // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
             // override the synced config forever.
             if !step.removes_gray_version() {
-                self.log.check_locally_owned(caller, &step.key().namespace_id())?;
+                self.log.check_namespace_writable(caller, &step.key().namespace_id())?;
             }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;

@@ -56,7 +56,7 @@ pub struct MigrationServices {
 #[derive(Debug)]
 pub struct NamingServices {
     /// Names of services in DNS; `None` if this node has no DNS port.
-    pub dns: Option<dns::Dns>,
+    pub dns: Option<dns::DnsResolver>,
     /// Health details of instances.
     pub health: naming::health::HealthReports,
     /// Retains instances while the proxy in front of their clients restarts.

@@ -33,8 +33,8 @@ impl Services {
     /// The probe fails; the message explains why.
     pub fn check_probe(&self, probe: Probe) -> Result<(), String> {
         match probe {
-            Probe::Health => self.cluster.health()?,
-            Probe::LoadBalancer | Probe::Pod => self.cluster.readiness()?,
+            Probe::Health => self.cluster.check_health()?,
+            Probe::LoadBalancer | Probe::Pod => self.cluster.check_readiness()?,
         }
         if probe == Probe::Pod
             && self.naming.registry.discovery.readiness() == discovery::Readiness::AwaitingClients

@@ -78,7 +78,7 @@ impl Services {
         }
         (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.release_options.is_dry_run);
         for part in parts {
-            undone.released.add(releases.execute(&caller, part).await?);
+            undone.released.merge(releases.execute(&caller, part).await?);
         }
         Ok(Some(undone))
     }

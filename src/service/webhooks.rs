@@ -36,16 +36,16 @@ use tokio::sync::Notify;
 use self::alerts::AlertCheckResult;
 pub use self::attempts::DeliveryAttempt;
 use self::attempts::DeliveryAttemptLog;
-pub use self::delivery::deliver;
+pub use self::delivery::run_delivery_loop;
 pub use self::filter::{WebhookEventKind, WebhookFilter};
 pub use self::format::Format;
 use self::hook::DeliveryPosition;
-pub use self::hook::{Hook, HookChange};
+pub use self::hook::{Webhook, WebhookUpdate};
 pub use self::localization::Language;
 pub use self::monitor::AlertMonitor;
 pub(super) use self::monitor::local_alerts;
 use self::rate_limit::WebhookRateLimiter;
-use self::sender::Sender;
+use self::sender::WebhookSender;
 pub use self::sender::{EgressSettings, ReceiverResponse};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
@@ -60,7 +60,7 @@ pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
 use domain::state::{Event, Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// The webhooks of the cluster.
 #[derive(Debug)]
@@ -151,7 +151,7 @@ impl Webhooks {
     pub fn all(&self) -> Result<Vec<HookStatus>> {
         let end = self
             .state
-            .audit_rows_from_number(u64::MAX, 0)
+            .audit_rows_from_id(u64::MAX, 0)
             .map_err(table_read_error)?
             .next;
         Ok(self.statuses(end).collect())
@@ -167,10 +167,10 @@ impl Webhooks {
                 is_stopped: true,
                 ..DeliveryPosition::default()
             });
-            let hook = hook.unwrap_or_else(|_| Hook {
+            let hook = hook.unwrap_or_else(|_| Webhook {
                 name: number.to_string(),
                 is_on: true,
-                ..Hook::default()
+                ..Webhook::default()
             });
             Some(HookStatus {
                 number,
@@ -211,11 +211,11 @@ impl Webhooks {
         }
     }
 
-    fn hook(&self, number: u32) -> Result<Option<Hook>> {
-        self.documents.get::<Hook>(&number)
+    fn hook(&self, number: u32) -> Result<Option<Webhook>> {
+        self.documents.get::<Webhook>(&number)
     }
 
-    fn require_hook(&self, number: u32) -> Result<Hook> {
+    fn require_hook(&self, number: u32) -> Result<Webhook> {
         self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
@@ -232,16 +232,16 @@ impl Webhooks {
     /// # Errors
     /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
     /// write fails.
-    pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
+    pub async fn add(&self, change: WebhookUpdate, caller: &Caller) -> Result<(u32, String)> {
         self.log.require_feature(Feature::Webhooks, "webhooks")?;
         if change.url.is_none() {
             return Err(Error::missing_parameter("url"));
         }
         let id: u64 = rand::rng().random();
-        let new = Hook {
+        let new = Webhook {
             id: format!("{id:016x}"),
             is_on: true,
-            ..Hook::default()
+            ..Webhook::default()
         };
         let mut hook = self.apply_change(new, &change)?;
         if hook.form == Format::Plain && hook.secret.is_empty() {
@@ -250,8 +250,8 @@ impl Webhooks {
         for _ in 0..ATTEMPTS_MAX {
             // Read the audit log position before claiming the webhook ID. If a concurrent request claims the
             // ID first, this position then skips none of that webhook's changes.
-            let end = self.next_change_number().await?;
-            let (number, position, free) = self.find_free_hook_number()?;
+            let end = self.next_audit_row_id().await?;
+            let (number, position, free) = self.find_free_webhook_id()?;
             let start = DeliveryPosition::restart_from_row(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
@@ -264,20 +264,20 @@ impl Webhooks {
 
     /// Returns the lowest unused webhook ID, with the settings documents that will store the delivery
     /// position and the webhook.
-    fn find_free_hook_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
+    fn find_free_webhook_id(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
-        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
+        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Webhook>(number).exists());
         let number =
             free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
         Ok((
             number,
             all.get::<DeliveryPosition>(&number),
-            all.get::<Hook>(&number),
+            all.get::<Webhook>(&number),
         ))
     }
 
     /// Validates a change and returns the changed webhook.
-    fn apply_change(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
+    fn apply_change(&self, mut hook: Webhook, change: &WebhookUpdate) -> Result<Webhook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log
                 .require_feature(Feature::WebhookLanguages, "webhooks in Chinese")?;
@@ -290,9 +290,9 @@ impl Webhooks {
     }
 
     /// The audit log row ID that the next change will have.
-    async fn next_change_number(&self) -> Result<u64> {
+    async fn next_audit_row_id(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
-        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_number(u64::MAX, 0)).await;
+        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_id(u64::MAX, 0)).await;
         let end = end.map_err(|error| Error::Internal(error.to_string()))?;
         Ok(end.map_err(table_read_error)?.next)
     }
@@ -301,12 +301,12 @@ impl Webhooks {
     ///
     /// # Errors
     /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
-    pub async fn update(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
+    pub async fn update(&self, number: u32, change: WebhookUpdate, caller: &Caller) -> Result<()> {
         let before = self.require_hook(number)?;
         let was_on = before.is_on;
         if self.apply_change(before, &change)?.is_on && !was_on {
             // Changes that were made while the webhook was disabled are not sent.
-            let end = self.next_change_number().await?;
+            let end = self.next_audit_row_id().await?;
             let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryPosition::restart_from_row(end, seen)));
             self.documents
                 .update::<DeliveryPosition>(caller, &number, start)
@@ -316,7 +316,7 @@ impl Webhooks {
             let hook = documents::parse_document(seen)?.ok_or_else(|| hook_not_found(number))?;
             self.apply_change(hook, &change).map(Some)
         };
-        self.documents.update::<Hook>(caller, &number, changed).await
+        self.documents.update::<Webhook>(caller, &number, changed).await
     }
 
     /// Removes a webhook, even one that cannot be read.
@@ -329,7 +329,7 @@ impl Webhooks {
                 .then_some(None)
                 .ok_or_else(|| hook_not_found(number))
         };
-        self.documents.update::<Hook>(caller, &number, removed).await
+        self.documents.update::<Webhook>(caller, &number, removed).await
     }
 
     /// Resumes webhook delivery after the server has stopped retrying. With `skips`, the pending changes are
@@ -340,7 +340,7 @@ impl Webhooks {
     /// There is no webhook with this ID, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.require_hook(number)?;
-        let end = self.next_change_number().await?;
+        let end = self.next_audit_row_id().await?;
         let resumed = |seen: &DocumentSnapshot| {
             let (next, missed) = match (documents::parse_document::<DeliveryPosition>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
@@ -366,10 +366,10 @@ impl Webhooks {
         let hook = self.require_hook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());
         self.rate_limiter.record_test_message(&hook, clock::now());
-        Ok(Sender::new(&hook, &self.egress).send(&message).await)
+        Ok(WebhookSender::new(&hook, &self.egress).send(&message).await)
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let stopped = self.statuses(0).filter(|hook| hook.is_on && hook.is_stopped);
         page.add_integer(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
     }

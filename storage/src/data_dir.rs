@@ -12,7 +12,7 @@ use raft::{
     Term,
 };
 
-use crate::dir::{self, DataDirLock, FORMAT_VERSION, Format, Paths};
+use crate::dir::{self, DataDirLock, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
@@ -48,7 +48,7 @@ pub struct DataDir {
     pub(crate) faults: Faults,
     /// Contents of the FORMAT file; `None` if it is missing, or if it is corrupt and can be recreated from the identity
     /// in the log checkpoint file.
-    pub(crate) format: Option<Format>,
+    pub(crate) format: Option<FormatFile>,
     pub(crate) slots: CheckpointSlots,
 }
 
@@ -121,7 +121,7 @@ impl DataDir {
     pub(crate) fn read(paths: Paths, lock: DataDirLock, faults: Faults) -> Result<DataDir, OpenError> {
         let slots = CheckpointSlots::read(&paths.mark_file())?;
         let has_started = matches!(slots, CheckpointSlots::Read { mark, .. } if mark.boot.0 > 0);
-        let format = match Format::load(&paths) {
+        let format = match FormatFile::load(&paths) {
             Err(OpenError::FormatDamaged { .. }) if has_started => None,
             loaded => loaded?,
         };
@@ -244,7 +244,7 @@ impl DataDir {
             synced,
             ..mark
         })?;
-        let format = Format {
+        let format = FormatFile {
             version: FORMAT_VERSION,
             cluster_id,
             node_id,

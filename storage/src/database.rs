@@ -18,7 +18,7 @@ use fjall::CompressionType;
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
 use crate::finding::RecoveryFinding;
-use crate::fjall_internals::{self, Tree};
+use crate::fjall_internals::{self, LsmTree};
 use crate::journal::{self, DatabaseKind};
 use crate::platform;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
@@ -160,7 +160,7 @@ impl DatabaseScan {
 
     /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the trailer of each
     /// table, and all of fjall's small internal tables.
-    pub(crate) fn with_quick_checks(
+    pub(crate) fn scan_with_quick_checks(
         dir: &Path,
         database: DatabaseKind,
     ) -> Result<DatabaseScan, StorageError> {
@@ -268,7 +268,7 @@ pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Res
 /// # Errors
 /// [`StorageError::Poisoned`] if the write failed after its manifest became the current one. The disk and this process
 /// then disagree about the tables, and a restart is required.
-pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), StorageError> {
+pub(crate) fn remove_unfinished_tables(tree: &LsmTree, first: u64) -> Result<(), StorageError> {
     let manifest = manifest_in_use(tree)?;
     for path in dir::list(&tree.keyspace.path().join("tables"))? {
         let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
@@ -281,7 +281,7 @@ pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), St
 
 /// Reads the manifest from disk, and fails if it differs from the one that this process uses. See
 /// [`remove_unfinished_tables`].
-pub(crate) fn manifest_in_use(tree: &Tree) -> Result<Manifest, StorageError> {
+pub(crate) fn manifest_in_use(tree: &LsmTree) -> Result<Manifest, StorageError> {
     let manifest = Manifest::read(tree.keyspace.path())?.ok();
     let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());
     in_use.ok_or(StorageError::Poisoned)

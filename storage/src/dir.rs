@@ -256,7 +256,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
 /// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
 /// primary record, the log checkpoint file, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Format {
+pub struct FormatFile {
     /// Format version of the data directory.
     pub version: u32,
     /// ID of the cluster.
@@ -267,7 +267,7 @@ pub struct Format {
     pub incarnation: Incarnation,
 }
 
-impl Format {
+impl FormatFile {
     /// Serializes the file: one `name value` pair per line, so that any release can find the format version, followed
     /// by a crc32 of these lines.
     fn to_text(self) -> String {
@@ -280,7 +280,7 @@ impl Format {
     }
 
     /// Parses the file content. The version is checked before anything else is interpreted.
-    pub fn parse(text: &str, path: &Path, dir: &Path) -> Result<Format, OpenError> {
+    pub fn parse(text: &str, path: &Path, dir: &Path) -> Result<FormatFile, OpenError> {
         let damaged = |reason| OpenError::FormatDamaged {
             path: path.to_owned(),
             reason,
@@ -292,7 +292,7 @@ impl Format {
         // If the checksum matches with the known version, the version digit was corrupted on disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
-        if version > FORMAT_VERSION && Format::parse(&as_known, path, dir).is_err() {
+        if version > FORMAT_VERSION && FormatFile::parse(&as_known, path, dir).is_err() {
             return Err(OpenError::NewerFormat {
                 folder: dir.to_owned(),
                 found: version,
@@ -307,7 +307,7 @@ impl Format {
                 "the `cluster`, `node` or `incarnation` line is missing or invalid",
             ));
         };
-        let format = Format {
+        let format = FormatFile {
             version,
             cluster_id,
             node_id: NodeId(node_id),
@@ -320,12 +320,12 @@ impl Format {
     }
 
     /// Reads the FORMAT file; `None` if it does not exist.
-    pub(crate) fn load(paths: &Paths) -> Result<Option<Format>, OpenError> {
+    pub(crate) fn load(paths: &Paths) -> Result<Option<FormatFile>, OpenError> {
         let path = paths.format_file();
         match fs::read(&path) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);
-                Format::parse(&text, &path, &paths.root).map(Some)
+                FormatFile::parse(&text, &path, &paths.root).map(Some)
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(OpenError::io("cannot read", path, error)),

@@ -48,7 +48,7 @@ pub(crate) fn memtables_bytes(db: &Database) -> u64 {
 
 /// Statistics of the LSM tree levels of a keyspace.
 #[derive(Debug, Default)]
-pub(crate) struct Levels {
+pub(crate) struct LevelStats {
     /// Number of sorted runs in level 0, which are not compacted yet.
     pub(crate) runs: usize,
     /// Total size of the sorted runs in level 0.
@@ -56,20 +56,20 @@ pub(crate) struct Levels {
     /// Sizes of the levels below level 0. The last level has the oldest rows.
     pub(crate) level_bytes: Vec<u64>,
     /// When the oldest table above the last level was written.
-    pub(crate) unmerged_since: Option<SystemTime>,
+    pub(crate) uncompacted_since: Option<SystemTime>,
 }
 
 /// A fjall keyspace with manual control over flushes and compactions.
-pub(crate) struct Tree {
+pub(crate) struct LsmTree {
     pub(crate) db: Database,
     pub(crate) keyspace: Keyspace,
-    /// Held while a snapshot is opened, so that [`Tree::gc_watermark`] cannot miss one.
+    /// Held while a snapshot is opened, so that [`LsmTree::gc_watermark`] cannot miss one.
     opening: Mutex<()>,
 }
 
-impl Tree {
-    pub(crate) fn new(db: Database, keyspace: Keyspace) -> Tree {
-        Tree {
+impl LsmTree {
+    pub(crate) fn new(db: Database, keyspace: Keyspace) -> LsmTree {
+        LsmTree {
             db,
             keyspace,
             opening: Mutex::new(()),
@@ -97,7 +97,7 @@ impl Tree {
         self.keyspace.rotate_memtable().map(drop)
     }
 
-    pub(crate) fn levels(&self) -> Levels {
+    pub(crate) fn levels(&self) -> LevelStats {
         let version = self.keyspace.tree.current_version();
         let mut sizes = version.iter_levels().map(|level| level.size());
         let above_last = version.iter_levels().take(version.level_count() - 1);
@@ -106,11 +106,11 @@ impl Tree {
             .flat_map(|run| run.iter());
         let oldest_ns = tables.map(|table| *table.metadata.created_at).min();
         let oldest_ns = oldest_ns.and_then(|ns| u64::try_from(ns).ok());
-        Levels {
+        LevelStats {
             runs: version.l0().run_count(),
             run_bytes: sizes.next().unwrap_or(0),
             level_bytes: sizes.collect(),
-            unmerged_since: oldest_ns.map(|ns| SystemTime::UNIX_EPOCH + Duration::from_nanos(ns)),
+            uncompacted_since: oldest_ns.map(|ns| SystemTime::UNIX_EPOCH + Duration::from_nanos(ns)),
         }
     }
 
@@ -124,13 +124,13 @@ impl Tree {
     }
 
     /// Compacts all tables into the last level.
-    pub(crate) fn merge_all(&self) -> fjall::Result<()> {
+    pub(crate) fn compact_all(&self) -> fjall::Result<()> {
         self.replace_tables(|watermark| self.keyspace.tree.major_compact(TABLE_BYTES_MAX, watermark))
     }
 
     /// Runs one step of fjall's leveled strategy, which compacts runs once there are at least `runs_due`. May be a
     /// no-op.
-    pub(crate) fn merge_leveled(&self, runs_due: u8) -> fjall::Result<()> {
+    pub(crate) fn compact_leveled(&self, runs_due: u8) -> fjall::Result<()> {
         let strategy = Arc::new(Leveled::default().with_l0_threshold(runs_due));
         self.replace_tables(|watermark| self.keyspace.tree.compact(strategy, watermark))
     }

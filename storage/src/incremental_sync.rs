@@ -71,7 +71,7 @@ pub(crate) fn sync_new_tables<T>(tables: &Path, merge: impl FnOnce() -> T) -> T 
         let first = newest_table_number(tables) + 1;
         let thread = std::thread::Builder::new().name("table-syncer".to_owned());
         let started = thread.spawn_scoped(scope, move || {
-            let mut growing = GrowingTables {
+            let mut growing = UnfinishedTableFiles {
                 next: first,
                 files: Vec::new(),
             };
@@ -96,14 +96,14 @@ fn newest_table_number(tables: &Path) -> u64 {
 }
 
 /// SST files that are still being written, and are synced incrementally.
-struct GrowingTables {
+struct UnfinishedTableFiles {
     /// File number of the next SST file to look for.
     next: u64,
     /// Open SST files, and how many bytes of each are synced.
     files: Vec<(File, u64)>,
 }
 
-impl GrowingTables {
+impl UnfinishedTableFiles {
     fn sync_new_chunks(&mut self, tables: &Path) {
         for number in self.next..self.next + TABLE_NUMBER_GAP_MAX {
             if let Ok(file) = File::open(tables.join(number.to_string())) {
@@ -133,7 +133,7 @@ mod tests {
         let table = |number: u64| dir.path().join(number.to_string());
         fs::write(table(7), "old").unwrap();
         assert_eq!(newest_table_number(dir.path()), 7);
-        let mut growing = GrowingTables {
+        let mut growing = UnfinishedTableFiles {
             next: 8,
             files: Vec::new(),
         };

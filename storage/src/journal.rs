@@ -119,7 +119,7 @@ fn continue_scan<'a>(
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
-        let content = content_length(rest);
+        let content = len_without_trailing_zeros(rest);
         if content == 0 {
             return scan;
         }
@@ -154,7 +154,7 @@ fn scan_file(path: &Path) -> Result<JournalScan, StorageError> {
     let file = File::open(path).map_err(error)?;
     let (mut scan, mut rest) = (JournalScan::default(), Vec::new());
     let mut take = |bytes: &[u8], position: u64| {
-        append_content(&mut rest, bytes, position - scan.valid_bytes);
+        append_without_trailing_zeros(&mut rest, bytes, position - scan.valid_bytes);
         let mut used = 0;
         while let Ok(batch) = parse_batch(rest.get(used..).unwrap_or_default(), scan.last_sequence()) {
             used += batch.length;
@@ -181,7 +181,7 @@ impl JournalScan {
 }
 
 /// Appends a file chunk at `position` of `content`, without its trailing zeros.
-fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
+fn append_without_trailing_zeros(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
     if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
         // The cast is lossless: the position is within the file, whose contents fit into memory.
         content.resize(position as usize, 0);
@@ -190,7 +190,7 @@ fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
 }
 
 /// Length up to the last non-zero byte. fjall journal files are created with their full size and filled with zeros.
-fn content_length(bytes: &[u8]) -> usize {
+fn len_without_trailing_zeros(bytes: &[u8]) -> usize {
     if bytes.first().is_some_and(|first| *first != 0) {
         // Fast path: in the middle of a fjall journal file, a batch usually starts here, so there is no need to search
         // for the end.
@@ -364,7 +364,7 @@ pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
     let file = File::open(path).map_err(error)?;
     let mut content = Vec::new();
     let mut keep = |bytes: &[u8], position: u64| {
-        append_content(&mut content, bytes, position);
+        append_without_trailing_zeros(&mut content, bytes, position);
         Ok(())
     };
     for_each_file_chunk(&file, &mut keep).map_err(error)?;

@@ -89,7 +89,7 @@ use std::fmt;
 use std::str::FromStr;
 
 pub use data_dir::{DataDir, InitStage};
-pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_file_atomically};
+pub use dir::{FORMAT_VERSION, FormatFile, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};
 pub use error_hints::DatabaseError;
 pub use finding::RecoveryFinding;
@@ -97,7 +97,7 @@ pub use frames::FrameFile;
 pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
 pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
-pub use secret_hash::SecretHashBuilder;
+pub use secret_hash::RandomSeedHashBuilder;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};

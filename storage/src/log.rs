@@ -23,7 +23,7 @@ use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
 use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
-use crate::fjall_internals::{self, Tree};
+use crate::fjall_internals::{self, LsmTree};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::{codec, database, journal};
 pub(crate) use chain::LogScan;
@@ -68,8 +68,8 @@ pub(crate) struct Wal {
 
 struct Keyspaces {
     db: Database,
-    log: Tree,
-    hard: Tree,
+    log: LsmTree,
+    hard: LsmTree,
     has_worker: bool,
 }
 
@@ -122,7 +122,7 @@ impl Wal {
         work(open).map_err(|source| StorageError::wal(&self.dir, source))
     }
 
-    pub(crate) fn has_worker(&self) -> bool {
+    pub(crate) fn has_flush_worker(&self) -> bool {
         self.with_keyspaces(|open| Ok(open.has_worker)).unwrap_or(false)
     }
 
@@ -217,7 +217,7 @@ impl Wal {
     }
 
     /// Reads the entries after `base`, and verifies their checksum chain.
-    pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> LogScan {
+    pub(crate) fn scan_and_verify_entries(&self, base: LogBase, keep_above: Index) -> LogScan {
         let mut chain = LogScan::new(base);
         let walked = self.with_keyspaces(|open| {
             for row in open.rows_after_index(base.id.index) {
@@ -262,8 +262,8 @@ impl Keyspaces {
                 .filter_policy(FilterPolicy::disabled())
         };
         Ok(Keyspaces {
-            log: Tree::new(db.clone(), db.keyspace("log", options)?),
-            hard: Tree::new(db.clone(), db.keyspace("hard", options)?),
+            log: LsmTree::new(db.clone(), db.keyspace("log", options)?),
+            hard: LsmTree::new(db.clone(), db.keyspace("hard", options)?),
             db,
             has_worker,
         })

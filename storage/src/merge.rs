@@ -21,22 +21,22 @@ use crate::incremental_sync::sync_new_tables;
 use crate::space::InsufficientSpace;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{LEVELED_TRIGGER_RUNS, MERGE_HEADROOM_BYTES, MergePlan, SCAN_BYTES_MAX};
+use plan::{LEVELED_TRIGGER_RUNS, COMPACTION_HEADROOM_BYTES, CompactionPlan, SCAN_BYTES_MAX};
 
 /// Interval at which the compaction thread checks for work without being woken.
-const MERGE_POLL_INTERVAL: Duration = Duration::from_secs(1);
+const COMPACTION_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// When space is low, a compaction that failed or was smaller than this is followed by a pause proportional to its
 /// duration. Otherwise, with a large state, a trickle of deletions would keep the disk permanently busy.
-const SMALL_MERGE_BYTES: u64 = 1 << 20;
-const MERGE_PAUSE_FACTOR: u32 = 2;
+const SMALL_COMPACTION_BYTES: u64 = 1 << 20;
+const COMPACTION_PAUSE_FACTOR: u32 = 2;
 
 /// Size of a row in a table besides key and value: lengths, sequence number, and its share of index and filter.
 const ROW_OVERHEAD_BYTES: usize = 32;
 
 /// A compaction that is blocked because there is not enough disk space.
 #[derive(Clone, Copy)]
-pub(crate) struct BlockedMerge {
+pub(crate) struct BlockedCompaction {
     pub(crate) shortage: InsufficientSpace,
     /// Whether flushing the buffered deletions would shrink the compaction enough to fit on the disk.
     pub(crate) removals_help: bool,
@@ -52,7 +52,7 @@ pub(crate) struct LiveRowsSize {
 
 /// Upper estimates of the size that a full compaction writes.
 #[derive(Clone, Copy)]
-struct FullMergeEstimate {
+struct FullCompactionEstimate {
     /// Version of the LSM manifest that the estimate is based on.
     manifest: u64,
     stored_bytes: u64,
@@ -62,18 +62,18 @@ struct FullMergeEstimate {
 
 impl Store {
     /// Main loop of the compaction thread.
-    pub(crate) fn run_merge_loop(&self) -> Result<(), StorageError> {
+    pub(crate) fn run_compaction_loop(&self) -> Result<(), StorageError> {
         let (mut counted, mut is_open) = (None, true);
         while is_open {
-            is_open = self.await_merge_work(MERGE_POLL_INTERVAL);
-            if !is_open && (!self.must_merge_large_rows() || self.check_not_failed().is_err()) {
+            is_open = self.await_compaction_work(COMPACTION_POLL_INTERVAL);
+            if !is_open && (!self.must_compact_large_rows() || self.check_not_failed().is_err()) {
                 break;
             }
             self.remove_unfinished_tables()?;
-            let (started, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_MERGE_BYTES);
-            let stuck = match self.run_due_merges(&mut counted) {
+            let (started, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_COMPACTION_BYTES);
+            let stuck = match self.run_due_compactions(&mut counted) {
                 Ok(stuck) => stuck,
-                Err(StorageError::InsufficientSpace(shortage)) => Some(BlockedMerge {
+                Err(StorageError::InsufficientSpace(shortage)) => Some(BlockedCompaction {
                     shortage,
                     removals_help: false,
                 }),
@@ -84,50 +84,50 @@ impl Store {
             self.tree
                 .delete_replaced_tables()
                 .map_err(|source| self.convert_error(source))?;
-            self.report_next_merge_cost();
-            let was_stuck = self.set_blocked_merge(stuck);
-            if let Some(BlockedMerge { shortage, .. }) = stuck.filter(|_| !was_stuck) {
+            self.report_next_compaction_size();
+            let was_stuck = self.set_compaction_blocked(stuck);
+            if let Some(BlockedCompaction { shortage, .. }) = stuck.filter(|_| !was_stuck) {
                 tracing::warn!(
                     folder = %self.dir.display(),
                     "cannot compact the state tables, so deleting configs does not free disk space: {shortage}"
                 );
             }
             if stuck.is_some() || (self.disk_budget.is_low_on_space() && is_little) {
-                self.pause(started.elapsed() * MERGE_PAUSE_FACTOR);
+                self.sleep_unless_closing(started.elapsed() * COMPACTION_PAUSE_FACTOR);
             }
         }
         Ok(())
     }
 
-    fn run_due_merges(
+    fn run_due_compactions(
         &self,
-        counted: &mut Option<FullMergeEstimate>,
-    ) -> Result<Option<BlockedMerge>, StorageError> {
+        counted: &mut Option<FullCompactionEstimate>,
+    ) -> Result<Option<BlockedCompaction>, StorageError> {
         if self.verifier.is_state_damaged() {
             return Ok(None);
         }
         if self.disk_budget.is_low_on_space() {
-            return self.merge_to_free_space(counted);
+            return self.compact_to_free_space(counted);
         }
         let levels = self.tree.levels();
         let garbage = self.is_idle().then(|| self.garbage_bytes.load(Relaxed));
-        let ample_bytes = levels.merge_output_bytes_max(levels.default_merge_plan()) + MERGE_HEADROOM_BYTES;
+        let ample_bytes = levels.compaction_output_bytes_max(levels.default_compaction_plan()) + COMPACTION_HEADROOM_BYTES;
         let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
-            || self.disk_budget.check_space_for_merge(ample_bytes).is_err();
-        let due = match self.must_merge_large_rows() {
-            true => Some(MergePlan::All),
-            false => levels.plan_merge(garbage, is_tight, SystemTime::now()),
+            || self.disk_budget.check_space_for_compaction(ample_bytes).is_err();
+        let due = match self.must_compact_large_rows() {
+            true => Some(CompactionPlan::All),
+            false => levels.plan_compaction(garbage, is_tight, SystemTime::now()),
         };
         // Disk space is only reserved for the default compaction strategy, so a full compaction of a large state may
         // not fit.
         let fitting = due.filter(|plan| {
             self.disk_budget
-                .check_space_for_merge(levels.merge_output_bytes_max(*plan))
+                .check_space_for_compaction(levels.compaction_output_bytes_max(*plan))
                 .is_ok()
         });
-        match fitting.or_else(|| levels.plan_merge(None, is_tight, SystemTime::now())) {
-            Some(MergePlan::All) => self.merge(MergePlan::All, levels.total_bytes())?,
-            Some(MergePlan::Leveled) => self.merge_levels()?,
+        match fitting.or_else(|| levels.plan_compaction(None, is_tight, SystemTime::now())) {
+            Some(CompactionPlan::All) => self.run_compaction(CompactionPlan::All, levels.total_bytes())?,
+            Some(CompactionPlan::Leveled) => self.compact_levels()?,
             None => {}
         }
         Ok(None)
@@ -135,19 +135,19 @@ impl Store {
 
     /// Large rows are not compacted under load, because more of them may follow. A node compacts them at shutdown, so
     /// that its next startup needs little memory.
-    fn must_merge_large_rows(&self) -> bool {
+    fn must_compact_large_rows(&self) -> bool {
         let largest_bytes = self.largest_rows_bytes.load(Relaxed);
         let is_due = self.tree.levels().has_large_rows(largest_bytes);
         is_due && !self.disk_budget.is_low_on_space() && (self.is_idle() || self.is_closing())
     }
 
     /// Runs fjall's leveled strategy until it has nothing left to compact.
-    fn merge_levels(&self) -> Result<(), StorageError> {
+    fn compact_levels(&self) -> Result<(), StorageError> {
         loop {
             let before = self.tree.manifest_number();
-            self.merge(
-                MergePlan::Leveled,
-                self.tree.levels().merge_output_bytes_max(MergePlan::Leveled),
+            self.run_compaction(
+                CompactionPlan::Leveled,
+                self.tree.levels().compaction_output_bytes_max(CompactionPlan::Leveled),
             )?;
             if self.tree.manifest_number() == before || self.is_closing() {
                 return Ok(());
@@ -157,54 +157,54 @@ impl Store {
     }
 
     /// Runs a full compaction if there is enough space, and records the size of the live rows.
-    fn merge_to_free_space(
+    fn compact_to_free_space(
         &self,
-        counted: &mut Option<FullMergeEstimate>,
-    ) -> Result<Option<BlockedMerge>, StorageError> {
+        counted: &mut Option<FullCompactionEstimate>,
+    ) -> Result<Option<BlockedCompaction>, StorageError> {
         let (index, levels) = (self.flushed_index(), self.tree.levels());
         let mut cost_bytes = levels.total_bytes();
-        if cost_bytes > 0 && self.disk_budget.check_space_for_merge(cost_bytes).is_err() {
+        if cost_bytes > 0 && self.disk_budget.check_space_for_compaction(cost_bytes).is_err() {
             // Most of the data may be removed rows, in which case the compaction writes far less.
-            let FullMergeEstimate {
+            let FullCompactionEstimate {
                 stored_bytes, live, ..
-            } = *counted.insert(self.estimate_full_merge(*counted)?);
+            } = *counted.insert(self.estimate_full_compaction(*counted)?);
             cost_bytes = stored_bytes;
-            if let Err(shortage) = self.disk_budget.check_space_for_merge(cost_bytes) {
+            if let Err(shortage) = self.disk_budget.check_space_for_compaction(cost_bytes) {
                 self.set_live_rows_size(live);
-                let removals_help = self.disk_budget.check_space_for_merge(live.bytes).is_ok();
+                let removals_help = self.disk_budget.check_space_for_compaction(live.bytes).is_ok();
                 if removals_help {
                     self.seal_buffer_if_large_enough(1)?;
                 }
-                return Ok(Some(BlockedMerge {
+                return Ok(Some(BlockedCompaction {
                     shortage,
                     removals_help,
                 }));
             }
         }
-        if !levels.is_merged() {
-            self.merge(MergePlan::All, cost_bytes)?;
+        if !levels.is_fully_compacted() {
+            self.run_compaction(CompactionPlan::All, cost_bytes)?;
         }
         let bytes = self.tree.levels().total_bytes();
         self.set_live_rows_size(LiveRowsSize { bytes, index });
         Ok(None)
     }
 
-    fn merge(&self, plan: MergePlan, cost_bytes: u64) -> Result<(), StorageError> {
-        self.disk_budget.check_space_for_merge(cost_bytes)?;
-        self.set_blocked_merge(None);
+    fn run_compaction(&self, plan: CompactionPlan, cost_bytes: u64) -> Result<(), StorageError> {
+        self.disk_budget.check_space_for_compaction(cost_bytes)?;
+        self.set_compaction_blocked(None);
         let counters = [&self.garbage_bytes, &self.largest_rows_bytes].map(|it| (it, it.load(Relaxed)));
         let merge = || match plan {
-            MergePlan::All => self.tree.merge_all(),
-            MergePlan::Leveled => self.tree.merge_leveled(LEVELED_TRIGGER_RUNS),
+            CompactionPlan::All => self.tree.compact_all(),
+            CompactionPlan::Leveled => self.tree.compact_leveled(LEVELED_TRIGGER_RUNS),
         };
         let tables = self.tree.keyspace.path().join("tables");
         self.write_tables(cost_bytes, || {
             let merged = self
                 .disk_budget
-                .track_merge(cost_bytes, || sync_new_tables(&tables, merge));
+                .track_compaction(cost_bytes, || sync_new_tables(&tables, merge));
             merged.map_err(|source| self.convert_error(source))
         })?;
-        if plan == MergePlan::All {
+        if plan == CompactionPlan::All {
             for (counter, merged_bytes) in counters {
                 counter.fetch_sub(merged_bytes, Relaxed);
             }
@@ -214,10 +214,10 @@ impl Store {
 
     /// Estimates the output size of a full compaction by scanning all rows. Reuses the last estimate if nothing has
     /// changed.
-    fn estimate_full_merge(
+    fn estimate_full_compaction(
         &self,
-        last: Option<FullMergeEstimate>,
-    ) -> Result<FullMergeEstimate, StorageError> {
+        last: Option<FullCompactionEstimate>,
+    ) -> Result<FullCompactionEstimate, StorageError> {
         let manifest = self.tree.manifest_number();
         let (gathered, snapshot) = self.view();
         let index = gathered.applied.id.index;
@@ -234,7 +234,7 @@ impl Store {
             stored_bytes += row_bytes(&value);
             bytes += row_bytes(&value).min(newer.unwrap_or(u64::MAX));
         }
-        Ok(FullMergeEstimate {
+        Ok(FullCompactionEstimate {
             manifest,
             stored_bytes,
             live: LiveRowsSize { bytes, index },
@@ -242,9 +242,9 @@ impl Store {
     }
 
     /// Reports the maximum output size of the next compaction to the disk space check.
-    pub(crate) fn report_next_merge_cost(&self) {
+    pub(crate) fn report_next_compaction_size(&self) {
         let levels = self.tree.levels();
         self.disk_budget
-            .set_next_merge_cost(levels.merge_output_bytes_max(levels.default_merge_plan()));
+            .reserve_for_next_compaction(levels.compaction_output_bytes_max(levels.default_compaction_plan()));
     }
 }

@@ -30,7 +30,7 @@ use raft::{Boot, HardState, Identity, RecoveredState};
 use crate::ballast::Ballast;
 use crate::data_dir::DataDir;
 use crate::database::{self, DatabaseScan, Manifest};
-use crate::dir::{self, FORMAT_VERSION, Format, Paths};
+use crate::dir::{self, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::finding::RecoveryFinding;
 use crate::hard_state::HardStateRecord;
@@ -71,7 +71,7 @@ pub(crate) fn open(dir: DataDir, options: Options, mode: OpenMode) -> Result<Ope
         opening.membership_from_state(tables, options.layout)?;
         opening.skip_corrupt_prefix(&mut log, tables)?;
     }
-    opening.check_chain(&log)?;
+    opening.check_log_continuity(&log)?;
     opening.check_synced_position(&mut log)?;
     let tables = opening.recover_state(&mut log, state)?;
     let (log, hard_state) = opening.rewrite_log_tail(log)?;
@@ -81,7 +81,7 @@ pub(crate) fn open(dir: DataDir, options: Options, mode: OpenMode) -> Result<Ope
 /// Detects corruption that would prevent a database from being opened, and checks the permissions of its files.
 fn scan_database(paths: &Paths, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
     database::check_writable(&paths.root)?;
-    let survey = DatabaseScan::with_quick_checks(&paths.database_dir(database), database)?;
+    let survey = DatabaseScan::scan_with_quick_checks(&paths.database_dir(database), database)?;
     survey.check_permissions()?;
     Ok(survey)
 }
@@ -162,7 +162,7 @@ impl OpenContext {
     ///
     /// If this node is the only voter, it stops without recording anything. Each startup detects the loss again, until
     /// the correct files are restored.
-    fn mark_suspect(&mut self, reason: String) -> Result<(), OpenError> {
+    fn record_possible_data_loss(&mut self, reason: String) -> Result<(), OpenError> {
         let since = self.boot;
         // After a start from an older copy of the data directory, the other members have the missing entries.
         // After any other kind of data loss, they may not.
@@ -210,7 +210,7 @@ impl OpenContext {
 
     /// Like [`OpenContext::fail_if_only_voter`], for corruption that every startup will detect again. No data loss is
     /// recorded, so that the node starts once the files are repaired.
-    fn fail_if_corrupt_only_voter(&self, reason: &str) -> Result<(), OpenError> {
+    fn reject_corruption_if_only_voter(&self, reason: &str) -> Result<(), OpenError> {
         if self.mode == OpenMode::Normal && membership::is_only_voter(&self.memberships, self.mark.node_id) {
             let reason = reason.to_owned();
             return Err(OpenError::SingleNodeCorrupt { reason });
@@ -241,7 +241,7 @@ impl OpenContext {
     /// documentation).
     fn rewrite_log_tail(&mut self, mut log: RecoveredLog) -> Result<(RecoveredLog, HardState), OpenError> {
         let last = log.last().id.index;
-        let hard_state = self.merge_votes(&log)?;
+        let hard_state = self.reconcile_stored_votes(&log)?;
         let hard_state = HardState {
             commit: hard_state.commit.min(last),
             ..hard_state
@@ -287,7 +287,7 @@ impl OpenContext {
 
     /// Combines the two copies of term and vote, in the log and in the log checkpoint file: the higher term wins, and
     /// within the same term an existing vote wins.
-    fn merge_votes(&self, log: &RecoveredLog) -> Result<HardState, OpenError> {
+    fn reconcile_stored_votes(&self, log: &RecoveredLog) -> Result<HardState, OpenError> {
         let (found, mark) = (log.hard.hard_state, self.mark);
         let (term, vote) = match found.term.cmp(&mark.term) {
             std::cmp::Ordering::Greater => (found.term, found.vote),
@@ -463,7 +463,7 @@ impl OpenContext {
         };
         let (node_id, incarnation) = (self.mark.node_id, self.mark.incarnation);
         dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.format_file())?;
-        Format {
+        FormatFile {
             version: FORMAT_VERSION,
             cluster_id,
             node_id,

@@ -13,7 +13,7 @@ use std::path::Path;
 use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Member};
 
 use crate::data_dir::DataDir;
-use crate::dir::{self, FORMAT_VERSION, Format};
+use crate::dir::{self, FORMAT_VERSION, FormatFile};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
 use crate::log::{WalChange, entry_position};
@@ -235,7 +235,7 @@ fn write_single_node_cluster(
         ..mark
     })?;
     let (node_id, incarnation) = (node.id, node.incarnation);
-    Format {
+    FormatFile {
         version: FORMAT_VERSION,
         cluster_id,
         node_id,

@@ -15,15 +15,15 @@ static SHARED_SEED: LazyLock<SharedSeed> = LazyLock::new(|| SharedSeed::from_u64
 
 /// Builds hashers with a secret seed. Each map has a different seed.
 #[derive(Clone)]
-pub struct SecretHashBuilder(SeedableRandomState);
+pub struct RandomSeedHashBuilder(SeedableRandomState);
 
-impl Default for SecretHashBuilder {
-    fn default() -> SecretHashBuilder {
-        SecretHashBuilder(SeedableRandomState::with_seed(random_seed(), &SHARED_SEED))
+impl Default for RandomSeedHashBuilder {
+    fn default() -> RandomSeedHashBuilder {
+        RandomSeedHashBuilder(SeedableRandomState::with_seed(random_seed(), &SHARED_SEED))
     }
 }
 
-impl BuildHasher for SecretHashBuilder {
+impl BuildHasher for RandomSeedHashBuilder {
     type Hasher = FoldHasher<'static>;
 
     fn build_hasher(&self) -> FoldHasher<'static> {
@@ -31,9 +31,9 @@ impl BuildHasher for SecretHashBuilder {
     }
 }
 
-impl fmt::Debug for SecretHashBuilder {
+impl fmt::Debug for RandomSeedHashBuilder {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str("SecretHashBuilder")
+        f.write_str("RandomSeedHashBuilder")
     }
 }
 
@@ -48,7 +48,7 @@ mod tests {
 
     #[test]
     fn each_map_has_different_seed() {
-        let (one, other) = (SecretHashBuilder::default(), SecretHashBuilder::default());
+        let (one, other) = (RandomSeedHashBuilder::default(), RandomSeedHashBuilder::default());
         assert_eq!(one.hash_one("name"), one.clone().hash_one("name"));
         assert_ne!(one.hash_one("name"), other.hash_one("name"));
     }

@@ -53,7 +53,7 @@ pub(crate) fn is_disk_full_error(error: &io::Error) -> bool {
 pub(crate) struct DiskBudget {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
-    merges: Mutex<MergeReservations>,
+    merges: Mutex<CompactionReservations>,
     /// Whether free space is below the free-space reserve. Compactions then run to free space, and not only to keep
     /// reads fast.
     is_low: AtomicBool,
@@ -65,13 +65,13 @@ pub(crate) struct DiskBudget {
 
 /// Disk space reserved for compactions, which write new tables before they delete the old ones.
 #[derive(Default)]
-struct MergeReservations {
+struct CompactionReservations {
     /// Maximum size written by the next compaction; excludes a running compaction.
     due_bytes: u64,
-    running: Option<RunningMerge>,
+    running: Option<RunningCompaction>,
 }
 
-struct RunningMerge {
+struct RunningCompaction {
     /// Maximum size written by this compaction.
     cost_bytes: u64,
     /// Free bytes when the compaction started.
@@ -80,7 +80,7 @@ struct RunningMerge {
     others_bytes: u64,
 }
 
-impl RunningMerge {
+impl RunningCompaction {
     /// Number of bytes written by the compaction so far. They are no longer free, and become free again when the
     /// replaced tables are deleted.
     fn written_bytes(&self, free_bytes: u64) -> u64 {
@@ -89,7 +89,7 @@ impl RunningMerge {
     }
 }
 
-impl MergeReservations {
+impl CompactionReservations {
     fn written_bytes(&self, free_bytes: u64) -> u64 {
         self.running
             .as_ref()
@@ -133,7 +133,7 @@ impl DiskBudget {
 
     /// Checks whether there is space for a compaction that writes this many bytes. Half of the free-space reserve must
     /// remain, because the log keeps growing in the meantime and deletions must not be rejected.
-    pub(crate) fn check_space_for_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+    pub(crate) fn check_space_for_compaction(&self, bytes: u64) -> Result<(), InsufficientSpace> {
         self.check_free_space(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
@@ -154,12 +154,12 @@ impl DiskBudget {
     fn check_free_space(
         &self,
         needed_bytes: u64,
-        usable_and_kept: impl FnOnce(SpaceMeasurement, &MergeReservations) -> (u64, u64),
+        usable_and_kept: impl FnOnce(SpaceMeasurement, &CompactionReservations) -> (u64, u64),
     ) -> Result<(), InsufficientSpace> {
         let Some(seen) = self.measure(0) else {
             return Ok(());
         };
-        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.lock_merge_reservations());
+        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.lock_compaction_reservations());
         if free_bytes >= needed_bytes.saturating_add(kept_bytes) {
             return Ok(());
         }
@@ -183,8 +183,8 @@ impl DiskBudget {
             || self.check_space_for_flush(bytes).is_err()
     }
 
-    pub(crate) fn is_merging(&self) -> bool {
-        self.lock_merge_reservations().running.is_some()
+    pub(crate) fn is_compacting(&self) -> bool {
+        self.lock_compaction_reservations().running.is_some()
     }
 
     /// Returns the free bytes on the volume, or a very large number if they cannot be determined.
@@ -193,25 +193,25 @@ impl DiskBudget {
     }
 
     /// Sets the maximum size written by the next compaction.
-    pub(crate) fn set_next_merge_cost(&self, due_bytes: u64) {
-        self.lock_merge_reservations().due_bytes = due_bytes;
+    pub(crate) fn reserve_for_next_compaction(&self, due_bytes: u64) {
+        self.lock_compaction_reservations().due_bytes = due_bytes;
     }
 
     /// Runs a compaction that writes at most this many bytes.
-    pub(crate) fn track_merge<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
-        self.lock_merge_reservations().running = (self.probe)().ok().map(|volume| RunningMerge {
+    pub(crate) fn track_compaction<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
+        self.lock_compaction_reservations().running = (self.probe)().ok().map(|volume| RunningCompaction {
             cost_bytes,
             free_bytes: volume.free_bytes,
             others_bytes: 0,
         });
         let merged = merge();
-        self.lock_merge_reservations().running = None;
+        self.lock_compaction_reservations().running = None;
         merged
     }
 
     /// Records bytes that were written by something other than a compaction.
     pub(crate) fn record_written_bytes(&self, bytes: u64) {
-        if let Some(merge) = &mut self.lock_merge_reservations().running {
+        if let Some(merge) = &mut self.lock_compaction_reservations().running {
             merge.others_bytes += bytes;
         }
     }
@@ -230,7 +230,7 @@ impl DiskBudget {
         let volume = (self.probe)().ok()?;
         let free_bytes = volume.free_bytes;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
-        let merges = self.lock_merge_reservations();
+        let merges = self.lock_compaction_reservations();
         let due_bytes = merges.due_bytes.saturating_sub(merges.written_bytes(free_bytes));
         Some(SpaceMeasurement {
             free_bytes,
@@ -248,7 +248,7 @@ impl DiskBudget {
             })
     }
 
-    fn lock_merge_reservations(&self) -> MutexGuard<'_, MergeReservations> {
+    fn lock_compaction_reservations(&self) -> MutexGuard<'_, CompactionReservations> {
         self.merges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -301,7 +301,7 @@ impl SpaceMonitor {
     /// is unchanged, and the next write will report the problem with the disk.
     pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<DiskSpaceLevel> {
         self.last_measurement = self.disk_budget.measure(pending_bytes)?;
-        let level = next_level(self.level, self.last_measurement);
+        let level = next_disk_space_level(self.level, self.last_measurement);
         let changed = level != self.level;
         self.level = level;
         self.disk_budget
@@ -321,7 +321,7 @@ impl SpaceMonitor {
     /// Size of the rows that must be removed so that writes are accepted after the next compaction. `live_bytes` of the
     /// `tables_bytes` survive a compaction. A removed row counts twice: it frees its space, and no compaction needs
     /// space for it.
-    pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
+    pub(crate) fn bytes_to_delete(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
         let SpaceMeasurement {
             free_bytes,
             needed_bytes,
@@ -348,7 +348,7 @@ impl SpaceMonitor {
 
 /// Computes the new disk space level from the current `level`. It only becomes critical when the volume is actually
 /// almost full. At the low level there is still space for a compaction, and deletions must be accepted.
-fn next_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
+fn next_disk_space_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
@@ -388,7 +388,7 @@ mod tests {
         ];
         let mut level = DiskSpaceLevel::Ample;
         for (free, expected) in steps {
-            level = next_level(level, measure(free, free));
+            level = next_disk_space_level(level, measure(free, free));
             assert_eq!(level, expected, "with {free} free");
         }
     }
@@ -413,19 +413,19 @@ mod tests {
     #[test]
     fn compaction_reservation_causes_low_but_not_critical_level() {
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
             DiskSpaceLevel::Low
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(50_000, 0)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(50_000, 0)),
             DiskSpaceLevel::Low
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Low, measure(50_000, 1_250)),
+            next_disk_space_level(DiskSpaceLevel::Low, measure(50_000, 1_250)),
             DiskSpaceLevel::Ample
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(249, 0)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(249, 0)),
             DiskSpaceLevel::Critical
         );
     }
@@ -435,11 +435,11 @@ mod tests {
         let room = DiskBudget::new(statvfs(Path::new(".")), None);
         let mut watch = SpaceMonitor::new(Arc::new(room));
         watch.last_measurement = measure(2_900, 900);
-        assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
-        assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
+        assert_eq!(watch.bytes_to_delete(2_000, 300), 0, "the merge alone makes room");
+        assert_eq!(watch.bytes_to_delete(2_000, 2_000), 175);
         watch.last_measurement.free_bytes = 600;
         assert_eq!(
-            watch.excess_bytes(2_000, 2_000),
+            watch.bytes_to_delete(2_000, 2_000),
             1_900,
             "the merge itself must fit"
         );
@@ -457,25 +457,25 @@ mod tests {
             })
         });
         let room = Arc::new(DiskBudget::new(probe, Some(1_000)));
-        room.set_next_merge_cost(6_000);
+        room.reserve_for_next_compaction(6_000);
         let mut watch = SpaceMonitor::new(Arc::clone(&room));
         let spare = |watch: &mut SpaceMonitor| {
             assert_eq!(watch.measure(0), None);
             watch.last_measurement.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);
-        room.track_merge(6_000, || {
+        room.track_compaction(6_000, || {
             free.store(6_000, Ordering::Relaxed);
             assert_eq!(spare(&mut watch), 4_000);
             // A newly flushed sorted run uses space, and the next compaction must read it as well.
             free.store(5_500, Ordering::Relaxed);
             room.record_written_bytes(500);
-            room.set_next_merge_cost(6_500);
+            room.reserve_for_next_compaction(6_500);
             assert_eq!(spare(&mut watch), 3_000);
             free.store(6_000, Ordering::Relaxed);
         });
-        assert_eq!(room.check_space_for_merge(5_500), Ok(()));
-        assert!(room.check_space_for_merge(5_501).is_err());
+        assert_eq!(room.check_space_for_compaction(5_500), Ok(()));
+        assert!(room.check_space_for_compaction(5_501).is_err());
         assert_eq!(room.check_space_for_flush(5_750), Ok(()));
         assert!(room.check_space_for_flush(5_751).is_err());
     }

@@ -47,9 +47,9 @@ use crate::database;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::fjall_internals::{self, RUNS_LISTED_MAX, Tree};
+use crate::fjall_internals::{self, RUNS_LISTED_MAX, LsmTree};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
-use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::merge::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
 use crate::verify::Verifier;
@@ -76,7 +76,7 @@ const LOW_SPACE_FACTOR: usize = 32;
 
 /// Number of sorted runs at which flushes stall while compaction is impossible. It leaves a margin to
 /// [`RUNS_LISTED_MAX`].
-const UNMERGEABLE_RUNS_MAX: usize = 200;
+const UNCOMPACTED_RUNS_MAX: usize = 200;
 
 /// Number of additional sorted runs that may be stored if their deletions make the compaction fit on the disk.
 const EXTRA_DELETION_RUNS_MAX: usize = 40;
@@ -99,7 +99,7 @@ const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// The fjall database of the state tables, with its write buffers.
 pub(crate) struct Store {
-    pub(crate) tree: Tree,
+    pub(crate) tree: LsmTree,
     pub(crate) dir: PathBuf,
     pub(crate) faults: Faults,
     buffers: Mutex<BufferState>,
@@ -144,9 +144,9 @@ struct BufferState {
     /// flushing.
     idle_flush_requested: bool,
     /// Set if a new sorted run was flushed, or disk space has become low.
-    has_merge_work: bool,
+    has_compaction_work: bool,
     /// Set if there is not enough disk space for the next compaction.
-    blocked_merge: Option<BlockedMerge>,
+    blocked_compaction: Option<BlockedCompaction>,
     /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
     /// Lowest SST file number that a failed flush or compaction may have left behind.
@@ -204,9 +204,9 @@ impl RunningStore {
             store: Arc::new(store),
             threads: Vec::new(),
         };
-        stored.store.report_next_merge_cost();
+        stored.store.report_next_compaction_size();
         stored.spawn("state-writer", Store::flush_write_buffers)?;
-        stored.spawn("state-merger", Store::run_merge_loop)?;
+        stored.spawn("state-merger", Store::run_compaction_loop)?;
         Ok(stored)
     }
 
@@ -239,7 +239,7 @@ impl Drop for RunningStore {
 }
 
 impl Store {
-    pub(crate) fn new(tree: Tree, applied: LogBase, context: &TablesContext) -> Store {
+    pub(crate) fn new(tree: LsmTree, applied: LogBase, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
         let has_journal_rows = fjall_internals::memtables_bytes(&tree.db) > 0;
@@ -262,8 +262,8 @@ impl Store {
                 is_idle: false,
                 busy_at: Instant::now(),
                 idle_flush_requested: false,
-                has_merge_work: false,
-                blocked_merge: None,
+                has_compaction_work: false,
+                blocked_compaction: None,
                 live: None,
                 unfinished_from: None,
                 failure: None,
@@ -416,7 +416,7 @@ impl Store {
         );
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
-        self.wake_merge_thread();
+        self.wake_compaction_thread();
     }
 
     /// Frees memory and the space of deleted rows when the node is idle. Does not block.
@@ -430,7 +430,7 @@ impl Store {
     /// Does not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
         // Skip the flush if compaction is impossible, because sorted runs would only accumulate.
-        if self.lock_buffers().blocked_merge.is_none() && !self.verifier.is_state_damaged() {
+        if self.lock_buffers().blocked_compaction.is_none() && !self.verifier.is_state_damaged() {
             self.seal_buffer_if_large_enough(1)?;
         }
         Ok(())
@@ -462,8 +462,8 @@ impl Store {
     }
 
     /// Records whether the next compaction is blocked. Returns whether it was blocked before.
-    pub(crate) fn set_blocked_merge(&self, stuck: Option<BlockedMerge>) -> bool {
-        std::mem::replace(&mut self.lock_buffers().blocked_merge, stuck).is_some()
+    pub(crate) fn set_compaction_blocked(&self, stuck: Option<BlockedCompaction>) -> bool {
+        std::mem::replace(&mut self.lock_buffers().blocked_compaction, stuck).is_some()
     }
 
     pub(crate) fn set_live_rows_size(&self, live: LiveRowsSize) {
@@ -477,25 +477,25 @@ impl Store {
         layers.live
     }
 
-    fn wake_merge_thread(&self) {
-        self.report_next_merge_cost();
-        self.lock_buffers().has_merge_work = true;
+    fn wake_compaction_thread(&self) {
+        self.report_next_compaction_size();
+        self.lock_buffers().has_compaction_work = true;
         self.changed.notify_all();
     }
 
     /// Waits until there may be something to compact, or until the timeout. Returns false when the thread must stop.
-    pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
-        let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
+    pub(crate) fn await_compaction_work(&self, timeout: Duration) -> bool {
+        let idle = |layers: &mut BufferState| !layers.has_compaction_work && !layers.closing;
         let waited = self
             .changed
             .wait_timeout_while(self.lock_buffers(), timeout, idle);
         let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
-        layers.has_merge_work = false;
+        layers.has_compaction_work = false;
         !layers.closing
     }
 
     /// Sleeps for `time`, or until the threads must stop.
-    pub(crate) fn pause(&self, time: Duration) {
+    pub(crate) fn sleep_unless_closing(&self, time: Duration) {
         drop(
             self.changed
                 .wait_timeout_while(self.lock_buffers(), time, |layers| !layers.closing),
@@ -541,7 +541,7 @@ impl Store {
                 layers.idle_flush_requested = false;
                 let gathering = Arc::clone(&layers.active);
                 drop(layers);
-                let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
+                let frees_space = self.estimate_overwritten_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
                     self.seal_buffer_if_large_enough(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
@@ -549,7 +549,7 @@ impl Store {
             };
             drop(layers);
             if self.wait_for_disk_space(&gather) {
-                self.flush_buffer_as_run(&gather, point)?;
+                self.flush_buffer_to_sst(&gather, point)?;
             }
         }
     }
@@ -561,7 +561,7 @@ impl Store {
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
             let mut room = self.disk_budget.check_space_for_flush(bytes);
-            if room.is_err() && self.disk_budget.is_merging() {
+            if room.is_err() && self.disk_budget.is_compacting() {
                 // The compaction will free space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
@@ -569,22 +569,22 @@ impl Store {
             let mut layers = self.lock_buffers();
             if layers.closing || layers.failure.is_some() {
                 drop(layers);
-                self.pause(SPACE_POLL_INTERVAL);
+                self.sleep_unless_closing(SPACE_POLL_INTERVAL);
                 return false;
             }
-            let removals_help = layers.blocked_merge.is_some_and(|stuck| stuck.removals_help);
-            let can_merge = layers.blocked_merge.is_none() && !is_damaged;
+            let removals_help = layers.blocked_compaction.is_some_and(|stuck| stuck.removals_help);
+            let can_merge = layers.blocked_compaction.is_none() && !is_damaged;
             if !can_merge
-                && levels.runs >= UNMERGEABLE_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
+                && levels.runs >= UNCOMPACTED_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
             {
                 room = Err(layers
-                    .blocked_merge
+                    .blocked_compaction
                     .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.shortage));
             }
             // When disk space is low, each sorted run is compacted before the next one is written. Otherwise the runs
             // could use up the space for their compaction.
             let must_merge = can_merge
-                && (levels.is_merge_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
+                && (levels.is_compaction_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
@@ -620,9 +620,9 @@ impl Store {
 
     /// Writes the rows and the applied log position as one sorted run. If the volume fills meanwhile, the write buffer
     /// stays sealed.
-    fn flush_buffer_as_run(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+    fn flush_buffer_to_sst(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
         self.check_failpoint(FailPoint::StateCommit)?;
-        let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
+        let (bytes, replaced_bytes) = (gather.bytes() as u64, self.estimate_overwritten_bytes(gather));
         let mut largest_bytes = 0;
         let rows = gather.all_changes().inspect(|(_, value)| {
             largest_bytes = value.as_ref().map_or(0, Bytes::len).max(largest_bytes);
@@ -630,7 +630,7 @@ impl Store {
         match self.write_sorted_run(point, bytes, rows.map(Ok)) {
             Err(StorageError::InsufficientSpace(no_room)) => {
                 self.set_waiting_for_space(&mut self.lock_buffers(), Some(no_room));
-                self.pause(DISK_FULL_RETRY_DELAY);
+                self.sleep_unless_closing(DISK_FULL_RETRY_DELAY);
                 return Ok(());
             }
             written => written?,
@@ -645,12 +645,12 @@ impl Store {
         layers.flushing = None;
         (layers.stored, layers.durable) = (point, point);
         drop(layers);
-        self.wake_merge_thread();
+        self.wake_compaction_thread();
         Ok(())
     }
 
     /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
-    fn replaced_bytes(&self, gather: &WriteBuffer) -> u64 {
+    fn estimate_overwritten_bytes(&self, gather: &WriteBuffer) -> u64 {
         let (keys, count) = gather.sample_keys(if self.is_idle() {
             KEY_SAMPLES_WHEN_IDLE
         } else {
@@ -712,7 +712,7 @@ impl Store {
         let mut layers = self.lock_buffers();
         layers.unfinished_from = Some(first.min(layers.unfinished_from.unwrap_or(first)));
         drop(layers);
-        self.wake_merge_thread();
+        self.wake_compaction_thread();
         if !error.is_disk_full() {
             return Err(error);
         }

@@ -20,7 +20,7 @@ use crate::codec::FieldReader;
 use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
-use crate::fjall_internals::Tree;
+use crate::fjall_internals::LsmTree;
 use crate::hard_state::{append_crc, decode_log_base, encode_log_base, verify_and_strip_crc};
 use crate::space::DiskBudget;
 use crate::store::{BufferedView, RunningStore, Store};
@@ -97,7 +97,7 @@ impl Tables {
             None if data.get(INSTALL_MARKER_KEY).map_err(error)?.is_some() => LogBase::default(),
             None => return Ok(None),
         };
-        let store = Store::new(Tree::new(db, data), applied, context);
+        let store = Store::new(LsmTree::new(db, data), applied, context);
         Ok(Some(Tables(Arc::new(RunningStore::start(store)?))))
     }
 
@@ -362,7 +362,7 @@ fn remove_journals(dir: &Path) -> fjall::Result<()> {
     if let Some(applied) = data.get(APPLIED_POSITION_KEY)? {
         data.insert(APPLIED_POSITION_KEY, applied)?;
     }
-    let (tree, started) = (Tree::new(db, data), Instant::now());
+    let (tree, started) = (LsmTree::new(db, data), Instant::now());
     while tree.db.journal_count() > 1 && started.elapsed() < JOURNAL_REMOVAL_TIMEOUT {
         tree.db.persist(fjall::PersistMode::SyncAll)?;
         tree.flush()?;

@@ -20,7 +20,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 use crate::changes::{Changes, RowRanges};
-use crate::secret_hash::SecretHashBuilder;
+use crate::secret_hash::RandomSeedHashBuilder;
 
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
@@ -64,7 +64,7 @@ struct Rows {
     /// Index in `rows` of the newest row of each key. A hash table, because nearly all rows are only written
     /// and looked up.
     newest: HashTable<usize>,
-    hasher: SecretHashBuilder,
+    hasher: RandomSeedHashBuilder,
     /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
     /// Total size of the newest row of each key.

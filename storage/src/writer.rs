@@ -42,7 +42,7 @@ use raft::{
     SnapshotMeta, Token,
 };
 
-use self::cleaner::Cleaner;
+use self::cleaner::LogCleaner;
 use self::coalesce::CoalescedWrites;
 use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
@@ -293,7 +293,7 @@ struct Writer<'a> {
     is_closing: Arc<AtomicBool>,
     _verifying: VerifierThread,
     receiving: Option<snapshot::SnapshotReceiver>,
-    cleaner: Cleaner,
+    cleaner: LogCleaner,
     /// Bytes written since the fsync position was last recorded.
     unmarked_bytes: u64,
     /// When the recorded fsync position was last at the end of the log.
@@ -321,7 +321,7 @@ impl<'a> Writer<'a> {
             is_closing,
             _verifying: state.tables.verifier().start()?,
             receiving: None,
-            cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
+            cleaner: LogCleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
                 StorageError::file(
                     "cannot start the log cleanup thread for the node with membership file",
                     &state.members_path,
@@ -449,7 +449,7 @@ impl<'a> Writer<'a> {
     /// Commits a batch, and updates the log checkpoint file before and after it as needed (steps 2 to 4 in the module
     /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
-        if let Some(lower) = self.lowered_synced_position(&fold)? {
+        if let Some(lower) = self.checkpoint_before_truncation(&fold)? {
             self.write_checkpoint_file(lower)?;
         }
         let is_suspect = fold.is_suspect;
@@ -527,7 +527,7 @@ impl<'a> Writer<'a> {
     }
 
     /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
-    fn lowered_synced_position(&self, fold: &CoalescedWrites) -> Result<Option<LogCheckpoint>, StorageError> {
+    fn checkpoint_before_truncation(&self, fold: &CoalescedWrites) -> Result<Option<LogCheckpoint>, StorageError> {
         let mark = *self.state.mark.checkpoint();
         if let Some(snapshot) = fold.reset_to {
             return Ok(Some(LogCheckpoint {

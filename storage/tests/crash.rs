@@ -271,7 +271,7 @@ fn state_with_reordered_pages_is_restored_from_log() {
     let mut node = Node::open(dir.path());
     for round in 0..4u64 {
         node.append(1, &[&[b'a' + round as u8; 700]]).unwrap();
-        node.apply_journaled_through_index(round + 2);
+        node.apply_via_fjall_journal(round + 2);
     }
     node.close();
     let journal = newest_journal(&dir.path().join("state"));

@@ -129,7 +129,7 @@ fn write_fixture_directory(dir: &Path) {
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
     // Data directories of early rnacos versions also have state rows in fjall's journal.
-    node.apply_journaled_through_index(4);
+    node.apply_via_fjall_journal(4);
     node.snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();

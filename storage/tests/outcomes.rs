@@ -15,7 +15,7 @@ fn member_data_dir() -> tempfile::TempDir {
     let mut node = Node::open(dir.path());
     for n in 2..=6u64 {
         node.append(1, &[format!("entry {n}").as_bytes()]).unwrap();
-        node.apply_journaled_through_index(n);
+        node.apply_via_fjall_journal(n);
     }
     node.tables.sync().unwrap();
     node.close();

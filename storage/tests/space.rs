@@ -265,7 +265,7 @@ fn removed_data_directory_is_detected() {
 }
 
 /// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
-fn node_with_blocked_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+fn node_with_blocked_compaction(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
     init_data_dir(dir, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
     let reported = Arc::clone(&free_bytes);
@@ -321,7 +321,7 @@ fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
 #[test]
 fn blocked_compaction_resumes_when_space_is_added() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 400);
+    let (mut node, free_bytes) = node_with_blocked_compaction(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
     free_bytes.store(10_000 * MIB, Ordering::SeqCst);
     assert_rows_stored(node, dir.path(), 400 - deleted);
@@ -330,7 +330,7 @@ fn blocked_compaction_resumes_when_space_is_added() {
 #[test]
 fn blocked_compaction_resumes_after_enough_deletions() {
     let dir = temp_dir();
-    let (mut node, _) = node_with_blocked_merge(dir.path(), 400);
+    let (mut node, _) = node_with_blocked_compaction(dir.path(), 400);
     for row in delete_until_rejected(&mut node)..390 {
         apply(&mut node, row, None);
     }
@@ -342,7 +342,7 @@ fn blocked_compaction_resumes_after_enough_deletions() {
 #[test]
 fn slow_deletions_are_stored_once_compaction_fits() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = node_with_blocked_merge(dir.path(), 100);
+    let (mut node, free_bytes) = node_with_blocked_compaction(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated_bytes(&state);
     // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.

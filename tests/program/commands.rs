@@ -51,7 +51,7 @@ fn start_node_with_grpc(dir: &Path, more: &str) -> (Node, u16) {
 }
 
 /// Waits until the HTTP port in the settings is free, and returns it.
-fn free_port(dir: &Path) -> u16 {
+fn wait_for_free_http_port(dir: &Path) -> u16 {
     let settings = fs::read_to_string(dir.join("env")).expect("settings");
     let port = settings
         .lines()
@@ -107,7 +107,7 @@ fn backup_during_writes_is_consistent() {
     fs::rename(dir.join("db2"), dir.join("db1")).expect("a folder can be moved");
     fs::remove_dir_all(dir.join("db")).expect("it is there");
     fs::rename(dir.join("db1"), dir.join("db")).expect("a folder can be moved");
-    let again = Node::start(dir, "env", free_port(dir));
+    let again = Node::start(dir, "env", wait_for_free_http_port(dir));
     again.wait_until_ready();
     let there: Value = serde_json::from_str(&run(dir, &["config", "ls", "--json"])).expect("JSON");
     let listed: Value = serde_json::from_str(&listed).expect("JSON");
@@ -166,7 +166,7 @@ fn old_backup_is_restored_without_overwriting_data() {
     assert!(reported.contains("run `rnacos restore` again"), "{reported}");
     run(dir, &["restore", EARLIER_BACKUP]);
 
-    let node = Node::start(dir, "env", free_port(dir));
+    let node = Node::start(dir, "env", wait_for_free_http_port(dir));
     node.wait_until_ready();
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
     assert!(run(dir, &["config", "history", "app.yaml"]).contains("second"));
@@ -498,7 +498,7 @@ async fn cli_falls_back_to_api_v1() {
     let transport = || Transport::new(&url, Credentials::None, &TlsFiles::default()).expect("a URL");
     let mut client = Client::new_v1_only(transport());
     client
-        .add_namespace("dev", "Development", "")
+        .create_namespace("dev", "Development", "")
         .await
         .expect("it is made");
     for namespace in ["public", "dev"] {
@@ -513,12 +513,12 @@ async fn cli_falls_back_to_api_v1() {
             message: "",
             condition,
         };
-        assert_eq!(client.config(key).await, Ok(None));
+        assert_eq!(client.get_config(key).await, Ok(None));
         client
             .publish(key, new("a: 1", Condition::Absent))
             .await
             .expect("it is published");
-        let found = client.config(key).await.expect("a response").expect("a config");
+        let found = client.get_config(key).await.expect("a response").expect("a config");
         assert_eq!(
             (found.content.as_str(), found.attributes.kind.as_str()),
             ("a: 1", "yaml")
@@ -535,12 +535,12 @@ async fn cli_falls_back_to_api_v1() {
             client.configs(namespace, "", "a").await,
             Client::new(transport()).configs(namespace, "", "a").await
         );
-        let versions = client.history(key).await.expect("a history");
+        let versions = client.fetch_config_history(key).await.expect("a history");
         assert_eq!(versions.len(), 2);
         let first = versions[1].id.parse().expect("a number");
-        assert_eq!(client.version(key, first).await.expect("a version").0, "a: 1");
+        assert_eq!(client.fetch_history_version(key, first).await.expect("a version").0, "a: 1");
         client.delete_config(key).await.expect("it is deleted");
-        assert_eq!(client.config(key).await, Ok(None));
+        assert_eq!(client.get_config(key).await, Ok(None));
     }
     assert_eq!(
         client.namespaces().await,
@@ -552,7 +552,7 @@ async fn cli_falls_back_to_api_v1() {
         port: "80",
     };
     client
-        .register(key, address, "2", "{\"zone\":\"a\"}")
+        .register_persistent(key, address, "2", "{\"zone\":\"a\"}")
         .await
         .expect("it is registered");
     assert_eq!(
@@ -563,7 +563,7 @@ async fn cli_falls_back_to_api_v1() {
         client.instances(key).await.expect("instances")[0].metadata["zone"],
         "a"
     );
-    client.deregister(key, address).await.expect("it is deregistered");
+    client.deregister_persistent(key, address).await.expect("it is deregistered");
     assert_eq!(client.instances(key).await.expect("instances").len(), 0);
     node.stop();
 }

@@ -65,7 +65,7 @@ const RENAMED_COMMANDS: &[(&str, &str)] = &[
 /// Commands that version 0.4 does not have.
 const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
 
-fn released_name(command: &str) -> &str {
+fn command_name_in_0_4(command: &str) -> &str {
     let renamed = RENAMED_COMMANDS.iter().find(|(name, _)| *name == command);
     renamed.map_or(command, |(_, old)| old)
 }
@@ -76,7 +76,7 @@ const COMMANDS_WITHOUT_JSON: &[&str] = &["completions", "man"];
 /// The output of a failed command with `--json`, where version 0.4 printed nothing.
 const JSON_FAILURE_SHAPE: &str = "1 json .done:bool .message:string";
 
-fn parse(recorded: &str) -> BTreeMap<&str, &str> {
+fn parse_results(recorded: &str) -> BTreeMap<&str, &str> {
     recorded
         .lines()
         .filter_map(|line| line.split_once(" => "))
@@ -97,7 +97,7 @@ fn record_results(program: &Path) -> String {
     });
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
-        let command = released_name(&command);
+        let command = command_name_in_0_4(&command);
         for (flag, default) in observe::parse_default_values(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
@@ -115,7 +115,7 @@ fn commands_keep_contract_of_version_0_4() {
         std::fs::read_to_string(RECORDED_RESULTS_PATH).expect("a recording"),
         record_results(&binary_path()),
     );
-    let (recorded, observed) = (parse(&recorded), parse(&observed));
+    let (recorded, observed) = (parse_results(&recorded), parse_results(&observed));
     let mut broken = String::new();
     for (case, before) in &recorded {
         let now = observed.get(case).copied().unwrap_or("missing");
@@ -153,7 +153,7 @@ fn every_command_has_contract_case_and_accepts_json_flag() {
         }
         let has_case = CASES
             .lines()
-            .any(|case| format!("{case} ").starts_with(&format!("{} ", released_name(&command))));
+            .any(|case| format!("{case} ").starts_with(&format!("{} ", command_name_in_0_4(&command))));
         assert!(
             has_case || NEW_COMMANDS.contains(&&*command),
             "add `{command}` to contract/cases.txt"

@@ -15,11 +15,11 @@ use support::process::{binary_path, output, wait_for_output};
 use support::wait::TEST_TIMEOUT;
 
 /// A working directory with configs. The command creates its temporary directories in the `tmp` subdirectory.
-struct Project(TempDir);
+struct ProjectDir(TempDir);
 
-impl Project {
-    fn new() -> Project {
-        let project = Project(TempDir::new().expect("a directory"));
+impl ProjectDir {
+    fn new() -> ProjectDir {
+        let project = ProjectDir(TempDir::new().expect("a directory"));
         project.write("configs/DEFAULT_GROUP/app.yaml", "port: 80\n");
         project.write("tmp/rnacos-dev-other/FORMAT", "not made by this run");
         project
@@ -63,7 +63,7 @@ fn list_file_names(dir: &Path) -> Vec<String> {
 }
 
 /// Spawns the server with piped stdin. If a test fails, the pipe is closed, which stops the server.
-fn spawn(command: &mut Command) -> Child {
+fn spawn_dev_server(command: &mut Command) -> Child {
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped());
     command.stderr(Stdio::piped()).spawn().expect("it starts")
 }
@@ -96,7 +96,7 @@ fn socket_local_addresses(server: &Child) -> Vec<String> {
 
 #[test]
 fn serves_directories_on_loopback_until_stdin_closes() {
-    let project = Project::new();
+    let project = ProjectDir::new();
     project.write("a=b/shop/db.properties", "user=shop");
     project.write(".env", "RNACOS_DATA_DIR=kept\nthis line is a mistake\n");
     fs::create_dir(project.0.path().join("none")).expect("a directory");
@@ -109,7 +109,7 @@ fn serves_directories_on_loopback_until_stdin_closes() {
         .env("RNACOS_DATA_DIR", "kept")
         .env("RNACOS_NAMESPACE", "other")
         .env("RNACOS_PROFILE", "none");
-    let mut server = spawn(&mut command);
+    let mut server = spawn_dev_server(&mut command);
     let address = read_server_address(&mut server);
     fs::remove_file(project.0.path().join(".env")).expect("a file");
 
@@ -138,10 +138,10 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 
 #[test]
 fn flags_enable_auth_and_signal_stops_server() {
-    let project = Project::new();
+    let project = ProjectDir::new();
     let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";
     let mut server =
-        spawn(&mut project.rnacos_command(&format!("dev --load configs --free-ports --json {logins}")));
+        spawn_dev_server(&mut project.rnacos_command(&format!("dev --load configs --free-ports --json {logins}")));
     let get = format!(
         "config get app.yaml --url http://{}",
         read_server_address(&mut server)
@@ -158,7 +158,7 @@ fn flags_enable_auth_and_signal_stops_server() {
 
 #[test]
 fn failed_start_prints_no_address_and_cleans_up() {
-    let project = Project::new();
+    let project = ProjectDir::new();
     project.write("flat/app.yaml", "port: 80\n");
     project.write("linked/G/app.yaml", "port: 80\n");
     std::os::unix::fs::symlink("nowhere", project.0.path().join("linked/G/lost.yaml")).expect("a link");
@@ -179,7 +179,7 @@ fn failed_start_prints_no_address_and_cleans_up() {
         ("--free-ports --http-port 1", 2, "together"),
         ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),
     ] {
-        let done = project.wait_for_exit(spawn(&mut project.rnacos_command(&format!("dev --json {flags}"))));
+        let done = project.wait_for_exit(spawn_dev_server(&mut project.rnacos_command(&format!("dev --json {flags}"))));
         assert_eq!(done.status.code(), Some(code), "{flags}: {done:?}");
         assert!(
             String::from_utf8_lossy(&done.stderr).contains(reason),

@@ -11,7 +11,7 @@ use std::fmt::Write as _;
 use std::sync::Arc;
 
 use domain::kinds::{
-    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, SecretPart, StorageLocation, StoredKind,
+    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, SecretRedaction, StorageLocation, StoredKind,
     WriteAccess,
 };
 use domain::model::ConfigKey;
@@ -20,7 +20,7 @@ use support::accounts::{assert_matches_fixture, create_user};
 use support::wait::wait_until;
 
 use sample_server::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
-use samples::{ExistenceCheck, sample};
+use samples::{ExistenceCheck, requests_for_kind};
 
 const SOURCE_NAMESPACE: &str = "source";
 
@@ -56,7 +56,7 @@ impl ResultTable {
         }
     }
 
-    fn check(mut self, file: &str) {
+    fn compare_with_fixture(mut self, file: &str) {
         assert!(
             self.mismatches.is_empty(),
             "these contradict the list of kinds:\n{}\n{}",
@@ -84,15 +84,15 @@ async fn server_with_samples() -> SampleServer {
     let site = SampleServer::open().await;
     site.create_samples(SOURCE_NAMESPACE).await;
     for thing in sample_objects(FIRST_SAMPLE_VERSION) {
-        let has_probe = !matches!(sample(thing.kind).probe, ExistenceCheck::None);
+        let has_probe = !matches!(requests_for_kind(thing.kind).probe, ExistenceCheck::None);
         assert_eq!(site.has_object(thing).await, has_probe, "{}", thing.name());
         if thing.kind.is_namespaced() {
             assert!(
-                site.count(thing.kind, SOURCE_NAMESPACE).await > 0,
+                site.count_objects(thing.kind, SOURCE_NAMESPACE).await > 0,
                 "{}",
                 thing.name()
             );
-            assert_eq!(site.count(thing.kind, "public").await, 0, "{}", thing.name());
+            assert_eq!(site.count_objects(thing.kind, "public").await, 0, "{}", thing.name());
         }
     }
     site
@@ -117,7 +117,7 @@ async fn each_object_type_requires_permission_and_is_audited() {
     let stranger = create_user(&site.server, &site.admin, "stranger", "other:*:*", "rw").await;
     let member = create_user(&site.server, &site.admin, "member", "source:*:*", "rw").await;
     for thing in sample_objects("second") {
-        let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
+        let (kind, Some(write)) = (thing.kind, requests_for_kind(thing.kind).write) else {
             continue;
         };
         let rejected = site.send_sample_request(&stranger, write, thing).await;
@@ -159,7 +159,7 @@ async fn each_object_type_requires_permission_and_is_audited() {
         let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
         table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_correct);
     }
-    table.check("kinds_rights.txt");
+    table.compare_with_fixture("kinds_rights.txt");
     site.server.close().await;
 }
 
@@ -197,7 +197,7 @@ async fn approval_rules_apply_to_declared_object_types() {
         for thing in sample_objects("second")
             .filter(|thing| !is_named || thing.kind.approval_scope() == ApprovalScope::IfNamed)
         {
-            let (kind, sample) = (thing.kind, sample(thing.kind));
+            let (kind, sample) = (thing.kind, requests_for_kind(thing.kind));
             let is_covered = kind.approval_scope() == ApprovalScope::Yes
                 || (kind.approval_scope() == ApprovalScope::IfNamed && is_named);
             let rejection = is_covered.then_some("must approve");
@@ -230,7 +230,7 @@ async fn approval_rules_apply_to_declared_object_types() {
         }
         site.server.close().await;
     }
-    table.check("kinds_rules.txt");
+    table.compare_with_fixture("kinds_rules.txt");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -254,7 +254,7 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
     })
     .await;
     for thing in sample_objects("second") {
-        if let Some(write) = sample(thing.kind).write {
+        if let Some(write) = requests_for_kind(thing.kind).write {
             table.add_response(
                 thing.kind,
                 "write on a full disk",
@@ -264,7 +264,7 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
         }
     }
     for thing in sample_objects(FIRST_SAMPLE_VERSION) {
-        let Some(remove) = sample(thing.kind).remove else {
+        let Some(remove) = requests_for_kind(thing.kind).remove else {
             continue;
         };
         // An approval rule protects the namespace of the sample objects.
@@ -283,7 +283,7 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
         let rejection = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
         table.add_response(thing.kind, "remove on a full disk", &answered, rejection);
     }
-    table.check("kinds_disk.txt");
+    table.compare_with_fixture("kinds_disk.txt");
     site.server.close().await;
 }
 
@@ -317,7 +317,7 @@ async fn backups_contain_declared_object_types() {
         {
             let is_included = kind.backup_inclusion() == BackupInclusion::All
                 || (kind.backup_inclusion() == BackupInclusion::WithUsers && has_users);
-            let is_expected = is_included && (has_secrets || kind.secret_part() != SecretPart::Whole);
+            let is_expected = is_included && (has_secrets || kind.secret_redaction() != SecretRedaction::Whole);
             let cell = if found.contains(&kind) {
                 "included"
             } else {
@@ -333,7 +333,7 @@ async fn backups_contain_declared_object_types() {
             "{way}"
         );
     }
-    table.check("kinds_backups.txt");
+    table.compare_with_fixture("kinds_backups.txt");
     site.server.close().await;
 }
 
@@ -512,6 +512,6 @@ async fn each_object_type_is_copied_or_reported_as_skipped() {
     )
     .await;
 
-    table.check("kinds_copiers.txt");
+    table.compare_with_fixture("kinds_copiers.txt");
     source.server.close().await;
 }

@@ -3,7 +3,7 @@
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
-use support::accounts::{create_user, post, server_with_auth, token};
+use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
 use support::process::{output, wait_for_output};
 use support::test_server::TestServer;
 
@@ -21,12 +21,12 @@ struct ProposalFixture {
 impl ProposalFixture {
     async fn open() -> ProposalFixture {
         let server = server_with_auth().await;
-        let admin = token(&server, "nacos").await;
+        let admin = access_token_for(&server, "nacos").await;
         let rita = create_user(&server, &admin, "rita", "public:*:*", "r").await;
         let will = create_user(&server, &admin, "will", "public:*:*", "rw").await;
         let wanda = create_user(&server, &admin, "wanda", "public:*:*", "rw").await;
         let config = "dataId=a&group=DEFAULT_GROUP&content=first&desc=about&schema=s";
-        assert_eq!(post(&server, CONFIGS_PATH, config, &admin).await.body, "true");
+        assert_eq!(post_with_token(&server, CONFIGS_PATH, config, &admin).await.body, "true");
         ProposalFixture {
             server,
             rita,

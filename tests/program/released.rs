@@ -16,7 +16,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use crate::upgrades::{assert_data_intact, server_command, start};
-use support::process::{Node, RELEASED_FIXTURES_DIR, output, unpack, wait_for_port};
+use support::process::{Node, RELEASED_FIXTURES_DIR, output, unpack_release_fixture, wait_for_port};
 use support::wait::wait_until_blocking;
 
 /// The released commits, oldest first.
@@ -24,7 +24,7 @@ const RELEASES: [&str; 4] = ["64e7c5f", "3f045f5", "c6013ff", "f9e5643"];
 
 /// Starts nodes with their original env files, replays the recorded requests, compares the responses, and stops the
 /// nodes.
-fn assert_opens_intact(dir: &Path, nodes: &[(&str, u16)]) {
+fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
     for (_, http) in nodes {
         wait_for_port(*http);
         wait_for_port(*http + 1_000);
@@ -48,7 +48,7 @@ fn assert_opens_intact(dir: &Path, nodes: &[(&str, u16)]) {
 #[test]
 fn stopped_node_of_each_release_opens_intact() {
     for release in RELEASES {
-        assert_opens_intact(&unpack(release).path().join("one"), &[("env1", 18_700)]);
+        assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("one"), &[("env1", 18_700)]);
     }
 }
 
@@ -56,19 +56,19 @@ fn stopped_node_of_each_release_opens_intact() {
 fn killed_cluster_of_each_release_opens_intact() {
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for release in RELEASES {
-        assert_opens_intact(&unpack(release).path().join("three"), &nodes);
+        assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("three"), &nodes);
     }
 }
 
 /// Uses its own ports, so that it can run in parallel with the tests that need the recorded ports.
 #[test]
 fn backups_of_feature_levels_3_and_4_restore_intact() {
-    assert_restores_intact("c6013ff", "level-3.backup");
-    assert_restores_intact("f9e5643", "level-4.backup");
+    assert_backup_restores_intact("c6013ff", "level-3.backup");
+    assert_backup_restores_intact("f9e5643", "level-4.backup");
 }
 
-fn assert_restores_intact(release: &str, backup: &str) {
-    let unpacked = unpack(release);
+fn assert_backup_restores_intact(release: &str, backup: &str) {
+    let unpacked = unpack_release_fixture(release);
     let dir = unpacked.path().join("one");
     fs::remove_dir_all(dir.join("db1")).expect("the folder of the node");
     let (mut restore, _) = server_command(&dir, &[]);

@@ -4,17 +4,17 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use support::accounts::{post, server_with_auth, token};
+use support::accounts::{post_with_token, server_with_auth, access_token_for};
 use support::test_server::TestServer;
 
 /// Runs CLI commands in a working directory, as an administrator who may also bypass approvals.
-struct Operator<'a> {
+struct AdminCli<'a> {
     server: &'a TestServer,
     token: &'a str,
     dir: &'a Path,
 }
 
-impl Operator<'_> {
+impl AdminCli<'_> {
     fn try_run(&self, arguments: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
         command.env_clear().current_dir(self.dir).stdin(Stdio::null());
@@ -43,15 +43,15 @@ impl Operator<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_supports_every_publish_mode() {
     let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
-    let token = token(&server, "nacos").await;
-    post(
+    let token = access_token_for(&server, "nacos").await;
+    post_with_token(
         &server,
         "/nacos/v1/auth/roles",
         "role=ROLE_EMERGENCY&username=nacos",
         &token,
     )
     .await;
-    let me = Operator {
+    let me = AdminCli {
         server: &server,
         token: &token,
         dir: dir.path(),
@@ -113,8 +113,8 @@ async fn every_command_supports_every_publish_mode() {
 #[tokio::test(flavor = "multi_thread")]
 async fn promotion_is_one_release_including_prompts() {
     let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
-    let token = token(&server, "nacos").await;
-    let me = Operator {
+    let token = access_token_for(&server, "nacos").await;
+    let me = AdminCli {
         server: &server,
         token: &token,
         dir: dir.path(),

@@ -22,7 +22,7 @@ fn start() -> (TempDir, Node) {
          RNACOS_DATA_DIR=db\nRNACOS_INIT_ADMIN_PASSWORD={PASSWORD}\nRNACOS_WEBHOOK_NETWORKS=127.0.0.0/8\n"
     );
     fs::write(dir.path().join("env"), settings).expect("a file");
-    let node = Node::run(command(dir.path()), http, &dir.path().join("log"));
+    let node = Node::run(rnacos_command(dir.path()), http, &dir.path().join("log"));
     node.wait_until_ready();
     wait_until_blocking("the administrator exists", || {
         let login = format!("/nacos/v1/auth/login?username=nacos&password={PASSWORD}");
@@ -33,7 +33,7 @@ fn start() -> (TempDir, Node) {
     (dir, node)
 }
 
-fn command(dir: &Path) -> Command {
+fn rnacos_command(dir: &Path) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command.env_clear().args(["-e", "env"]).current_dir(dir);
     command
@@ -46,7 +46,7 @@ fn combined_output(output: &Output) -> String {
 
 #[track_caller]
 fn run(dir: &Path, arguments: &str) -> String {
-    let output = output(command(dir).args(arguments.split(' ')));
+    let output = output(rnacos_command(dir).args(arguments.split(' ')));
     assert!(
         output.status.success(),
         "{arguments}: {}",
@@ -139,7 +139,7 @@ fn errors_and_help_do_not_echo_credentials() {
             format!("config get a --url {url}"),
             format!("--http-proxy {url} --oidc-issuer {url} --ldap-url {url} --print-settings"),
         ] {
-            let output = output(command(dir.path()).args(arguments.split(' ')));
+            let output = output(rnacos_command(dir.path()).args(arguments.split(' ')));
             let printed = combined_output(&output);
             assert!(
                 !output.status.success() && !printed.contains(PASSWORD_IN_URL),
@@ -147,7 +147,7 @@ fn errors_and_help_do_not_echo_credentials() {
             );
         }
         let help = output(
-            command(dir.path())
+            rnacos_command(dir.path())
                 .env("RNACOS_URL", &url)
                 .args(["config", "get", "--help"]),
         );

@@ -9,7 +9,7 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, output, unpack, wait_for_port};
+use support::process::{Node, output, unpack_release_fixture, wait_for_port};
 
 const RELEASE: &str = "3f045f5";
 
@@ -37,7 +37,7 @@ pub(crate) fn start(dir: &Path, environment: &[(&str, &str)]) -> Node {
 }
 
 /// Starts a server that must fail to start. Returns the error message.
-fn start_error(dir: &Path, environment: &[(&str, &str)]) -> String {
+fn start_expecting_error(dir: &Path, environment: &[(&str, &str)]) -> String {
     let output = output(&mut server_command(dir, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
@@ -56,7 +56,7 @@ fn read_log(dir: &Path) -> String {
 
 #[test]
 fn directory_with_quotes_in_name_stays_in_use() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     fs::rename(dir.join("db1"), dir.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
@@ -81,7 +81,7 @@ fn directory_with_quotes_in_name_stays_in_use() {
 
 #[test]
 fn data_next_to_quoted_directory_stays_in_use() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let other = dir.join("\"db1\"");
     fs::create_dir(&other).expect("a directory");
@@ -96,7 +96,7 @@ fn data_next_to_quoted_directory_stays_in_use() {
 /// as the release did.
 #[test]
 fn nodes_with_quoted_cluster_token_interoperate() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("three");
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for (file, http) in nodes {
@@ -124,7 +124,7 @@ fn nodes_with_quoted_cluster_token_interoperate() {
 
 #[test]
 fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
     let environment = [
@@ -136,7 +136,7 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
     assert_data_intact(&node, &dir);
     node.stop();
     let empty = [("RNACOS_DATA_DIR", "new")];
-    let reason = start_error(&dir, &[&environment[..], &empty[..]].concat());
+    let reason = start_expecting_error(&dir, &[&environment[..], &empty[..]].concat());
     assert!(
         reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
         "{reason}"
@@ -145,7 +145,7 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
 
 #[test]
 fn password_stored_with_quotes_keeps_quotes() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -179,7 +179,7 @@ fn password_stored_with_quotes_keeps_quotes() {
 
 #[test]
 fn nacos_auth_variables_block_startup_only_for_new_clusters() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
     // variables.
@@ -187,7 +187,7 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
     let text = fs::read_to_string(&file).expect("settings");
     fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");
     let environment = [("NACOS_AUTH_ENABLE", "\"true\"")];
-    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_expecting_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
     assert!(reason.contains(sentence), "{reason}");
 
@@ -217,7 +217,7 @@ fn nacos_auth_variables_block_startup_only_for_new_clusters() {
 
 #[test]
 fn v1_namespace_parameter_is_fallback_in_v3() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -237,7 +237,7 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
 
 #[test]
 fn invalid_configured_password_does_not_block_access() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let long = "x".repeat(73);
     let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];
@@ -245,6 +245,6 @@ fn invalid_configured_password_does_not_block_access() {
     assert_data_intact(&node, &dir);
     node.stop();
     assert!(read_log(&dir).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
-    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_expecting_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     assert!(reason.contains("longer than 72 bytes"), "{reason}");
 }

@@ -6,7 +6,7 @@
 use std::io::ErrorKind;
 use std::process::Command;
 
-use crate::docs::pages::{checksum, read, root, text_files, write};
+use crate::docs::pages::{checksum, read, repository_root, text_files, write};
 
 const CHART: &str = "packaging/helm";
 const MANIFEST: &str = "packaging/kubernetes/rnacos.yaml";
@@ -48,7 +48,7 @@ fn chart_version_matches_server() {
 fn render_chart() -> Option<String> {
     let mut helm = Command::new("helm");
     helm.args(["template", "nacos", CHART, "--kube-version", "1.30.0"]);
-    let output = match helm.current_dir(root()).output() {
+    let output = match helm.current_dir(repository_root()).output() {
         Err(error) if error.kind() == ErrorKind::NotFound => return None,
         output => output.expect("helm starts"),
     };

@@ -44,7 +44,7 @@ const SUITES: &[(&str, &str)] = &[
 ];
 
 /// A request and response recorded from Nacos that rnacos reproduces.
-struct Exchange {
+struct RecordedExchange {
     method: String,
     path: String,
     names: BTreeSet<String>,
@@ -53,7 +53,7 @@ struct Exchange {
     body: Value,
 }
 
-fn recorded_exchanges() -> Vec<Exchange> {
+fn recorded_exchanges() -> Vec<RecordedExchange> {
     let mut all = Vec::new();
     for (cases, responses) in SUITES {
         let cases: Vec<Value> = serde_json::from_str(cases).expect("cases");
@@ -66,7 +66,7 @@ fn recorded_exchanges() -> Vec<Exchange> {
             let parts = ["q", "form", "fields"].into_iter();
             let names = parts.filter_map(|part| case[part].as_object());
             let names = names.flat_map(|part| part.keys().cloned());
-            all.push(Exchange {
+            all.push(RecordedExchange {
                 method: case["method"].as_str().unwrap_or("GET").to_owned(),
                 path: case["path"].as_str().expect("a path").to_owned(),
                 // The `accessToken` parameter is described once for all routes.
@@ -80,7 +80,7 @@ fn recorded_exchanges() -> Vec<Exchange> {
     all
 }
 
-fn matches_route(route: &Route, exchange: &Exchange) -> bool {
+fn matches_route(route: &Route, exchange: &RecordedExchange) -> bool {
     let path = exchange.path.split('?').next().unwrap_or_default();
     let (mut wanted, mut found) = (route.path.split('/'), path.split('/'));
     let agree = |(wanted, found): (&str, &str)| wanted == found || wanted.starts_with('{');
@@ -139,7 +139,7 @@ fn infer_schema(values: &[&Value]) -> Value {
 }
 
 /// Describes an operation that Nacos also has.
-fn recorded_operation(route: &Route, exchanges: &[Exchange]) -> Value {
+fn recorded_operation(route: &Route, exchanges: &[RecordedExchange]) -> Value {
     let seen: Vec<_> = exchanges
         .iter()
         .filter(|exchange| matches_route(route, exchange))
@@ -246,7 +246,7 @@ fn path_template(path: &str) -> (String, Vec<&'static str>) {
     (template, names)
 }
 
-fn describe_operation(route: &Route, exchanges: &[Exchange], schemas: &Schemas) -> Value {
+fn describe_operation(route: &Route, exchanges: &[RecordedExchange], schemas: &Schemas) -> Value {
     let own = table::operations().find(|own| (own.method, own.path) == (route.method, route.path));
     assert_eq!(
         own.is_some(),

@@ -105,7 +105,7 @@ fn modules_depend_only_on_lower_layers() {
         .flat_map(|dir| rust_files(dir))
         .filter(|file| !is_test_file(file))
     {
-        let module = top_module(&file);
+        let module = top_level_module(&file);
         if module == "lib" {
             continue;
         }
@@ -116,7 +116,7 @@ fn modules_depend_only_on_lower_layers() {
             ));
             continue;
         };
-        for (number, line) in production_lines(&file) {
+        for (number, line) in non_test_lines(&file) {
             for used in used_modules(&file, &line)
                 .into_iter()
                 .filter(|used| *used != module && used != "platform")
@@ -143,7 +143,7 @@ fn every_test_file_belongs_to_test_binary() {
             continue;
         }
         let parents = [dir.join("main.rs"), dir.join("lib.rs"), dir.with_extension("rs")];
-        let mut parents = parents.iter().filter(|parent| root().join(parent).exists());
+        let mut parents = parents.iter().filter(|parent| repository_root().join(parent).exists());
         if !parents.any(|parent| read(parent).contains(&format!("mod {name};"))) {
             lost.push(file.display().to_string());
         }
@@ -174,7 +174,7 @@ fn banned_patterns_are_absent() {
             .any(|tool| name.starts_with(tool))
             || name.contains("/examples/")
             || is_test_file(&file);
-        for (number, line) in production_lines(&file) {
+        for (number, line) in non_test_lines(&file) {
             for (word, except, reason) in BANNED_PATTERNS {
                 let style = matches!(*word, "dbg!(" | "FIXME");
                 if (tools && !style) || except.iter().any(|place| name.starts_with(place)) {
@@ -223,7 +223,7 @@ fn os_specific_code_is_confined_to_platform() {
         if is_test_file(&file) || platforms.iter().any(|place| name.starts_with(place)) {
             continue;
         }
-        let lines = production_lines(&file).into_iter();
+        let lines = non_test_lines(&file).into_iter();
         for (number, line) in lines.take_while(|(_, line)| !line.starts_with("#[cfg(all(test")) {
             // Only the binary can choose its allocator.
             let is_excused = line.trim_start().starts_with("//") || line.contains("\"jemalloc\"");
@@ -452,7 +452,7 @@ fn cargo_metadata() -> serde_json::Value {
         .args(["metadata", "--format-version", "1", "--locked", "--offline"])
         // Packages of other platforms may be missing on this machine.
         .args(["--filter-platform", &host_target_triple()])
-        .current_dir(root())
+        .current_dir(repository_root())
         .output()
         .expect("cargo metadata runs");
     assert!(
@@ -476,18 +476,18 @@ fn is_test_file(file: &Path) -> bool {
     file.components().any(|part| part.as_os_str() == "tests") || file.ends_with("tests.rs")
 }
 
-fn root() -> &'static Path {
+fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 fn read(file: &Path) -> String {
-    fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+    fs::read_to_string(repository_root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 /// Rust files below a project directory, as sorted relative paths.
 fn rust_files(dir: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    let mut open = vec![root().join(dir)];
+    let mut open = vec![repository_root().join(dir)];
     while let Some(dir) = open.pop() {
         let Ok(entries) = fs::read_dir(&dir) else { continue };
         for entry in entries.flatten() {
@@ -495,7 +495,7 @@ fn rust_files(dir: &str) -> Vec<PathBuf> {
             if path.is_dir() && !path.ends_with("target") {
                 open.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
-                found.push(path.strip_prefix(root()).expect("below the root").to_owned());
+                found.push(path.strip_prefix(repository_root()).expect("below the root").to_owned());
             }
         }
     }
@@ -515,12 +515,12 @@ fn all_rust_files() -> Vec<PathBuf> {
 }
 
 fn tracked_files() -> Vec<PathBuf> {
-    let listed = Command::new("git").arg("ls-files").current_dir(root()).output();
+    let listed = Command::new("git").arg("ls-files").current_dir(repository_root()).output();
     // Without a git checkout, as in a source archive, there are no tracked files to check.
     let Ok(listed) = listed else { return Vec::new() };
     String::from_utf8_lossy(&listed.stdout)
         .lines()
-        .map(|name| root().join(name))
+        .map(|name| repository_root().join(name))
         .collect()
 }
 
@@ -530,7 +530,7 @@ fn single_module_crate(file: &Path) -> Option<&'static str> {
     found.map(|(name, _)| *name)
 }
 
-fn top_module(file: &Path) -> String {
+fn top_level_module(file: &Path) -> String {
     if let Some(name) = single_module_crate(file) {
         return name.to_owned();
     }
@@ -549,7 +549,7 @@ fn top_module(file: &Path) -> String {
 }
 
 /// Lines of a file with their numbers, without the tests at its end.
-fn production_lines(file: &Path) -> Vec<(usize, String)> {
+fn non_test_lines(file: &Path) -> Vec<(usize, String)> {
     read(file)
         .lines()
         .enumerate()
@@ -594,7 +594,7 @@ fn used_modules(file: &Path, line: &str) -> Vec<String> {
 
 /// Returns the functions of a file with their line counts. Relies on rustfmt formatting.
 fn function_lengths(file: &Path) -> Vec<(String, usize)> {
-    let lines = production_lines(file);
+    let lines = non_test_lines(file);
     let mut found = Vec::new();
     for (at, (_, line)) in lines.iter().enumerate() {
         let Some(name) = function_name(line) else { continue };

@@ -12,8 +12,8 @@ use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
-    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post, server_with_auth,
-    server_with_auth_in_dir, token,
+    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post_with_token, server_with_auth,
+    server_with_auth_in_dir, access_token_for,
 };
 use support::test_server::TestServer;
 use support::wait::wait_until;
@@ -29,9 +29,9 @@ async fn permissions_control_access() {
         nobody.body.contains(r#""message":"user not found!""#),
         "{nobody:?}"
     );
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     assert_eq!(
-        post(&server, configs, &format!("{config}&content=1"), &admin)
+        post_with_token(&server, configs, &format!("{config}&content=1"), &admin)
             .await
             .body,
         "true"
@@ -42,7 +42,7 @@ async fn permissions_control_access() {
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!((read.status, read.body.as_str()), (200, "1"));
-    let written = post(&server, configs, &format!("{config}&content=2"), &reader).await;
+    let written = post_with_token(&server, configs, &format!("{config}&content=2"), &reader).await;
     assert!(
         written.status == 403 && written.body.contains("authorization failed!"),
         "{written:?}"
@@ -55,7 +55,7 @@ async fn permissions_control_access() {
     // The config history records the user who published.
     let writer = create_user(&server, &admin, "writer", "dev:g:config/a", "rw").await;
     assert_eq!(
-        post(&server, configs, &format!("{config}&content=3"), &writer)
+        post_with_token(&server, configs, &format!("{config}&content=3"), &writer)
             .await
             .body,
         "true"
@@ -74,10 +74,10 @@ async fn permissions_control_access() {
     // The permission is checked for each config in a long poll.
     let poll = |data_id: &str| format!("Listening-Configs={data_id}%02g%02x%02dev%01");
     let listener = "/nacos/v1/cs/configs/listener";
-    assert_eq!(post(&server, listener, &poll("a"), &writer).await.status, 200);
-    assert_eq!(post(&server, listener, &poll("b"), &writer).await.status, 403);
+    assert_eq!(post_with_token(&server, listener, &poll("a"), &writer).await.status, 200);
+    assert_eq!(post_with_token(&server, listener, &poll("b"), &writer).await.status, 403);
     let both = format!("{}b%02g%02x%02dev%01", poll("a"));
-    let reported = post(&server, listener, &both, &writer).await;
+    let reported = post_with_token(&server, listener, &both, &writer).await;
     assert_eq!((reported.status, reported.body.trim()), (200, "a%02g%02dev%01"));
 
     // If a request gives two namespaces, the permission check and the handler must not use different ones.
@@ -101,7 +101,7 @@ async fn permissions_control_access() {
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!(gone.status, 403);
-    post(&server, "/nacos/v1/auth/users", &login_form("reader"), &admin).await;
+    post_with_token(&server, "/nacos/v1/auth/users", &login_form("reader"), &admin).await;
     let back = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
@@ -131,7 +131,7 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
     );
     // Some SDKs send their password with each request. Clients that still use the old password do not lock out those
     // that were restarted with the new one.
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "shop", "public:*:*", "r").await;
     let change = format!(
         "PUT /nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
@@ -236,16 +236,16 @@ async fn anonymous_clients_are_reported_before_auth_is_required() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_applications_are_reported() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:g:config/a", "r").await;
     let unknown =
         "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: x\r\nClient-AppName: 计费\r\n\r\n";
     assert_eq!(server.send_raw(unknown.to_owned()).await.status, 403);
     let listener = "/nacos/v1/cs/configs/listener";
     let forbidden = "Listening-Configs=b%02g%02x%02dev%01";
-    assert_eq!(post(&server, listener, forbidden, &reader).await.status, 403);
+    assert_eq!(post_with_token(&server, listener, forbidden, &reader).await.status, 403);
     let partly = format!("{forbidden}a%02g%02x%02dev%01");
-    assert_eq!(post(&server, listener, &partly, &reader).await.status, 200);
+    assert_eq!(post_with_token(&server, listener, &partly, &reader).await.status, 200);
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9&tenant=other";
     assert_eq!(
         server.get(&format!("{list}&accessToken={reader}")).await.status,
@@ -291,16 +291,16 @@ async fn rejected_applications_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_show_only_readable_items() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
         let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
         assert_eq!(
-            post(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
+            post_with_token(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
             "true"
         );
         let instance = format!("serviceName={name}&groupName={group}&namespaceId=dev&ip=10.0.0.1&port=80");
         assert_eq!(
-            post(&server, "/nacos/v1/ns/instance", &instance, &admin)
+            post_with_token(&server, "/nacos/v1/ns/instance", &instance, &admin)
                 .await
                 .body,
             "ok"
@@ -359,11 +359,11 @@ async fn lists_show_only_readable_items() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scripts_authenticate_with_api_tokens() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let tokens = "/nacos/v3/console/rnacos/access/tokens";
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
-    let created = post(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
+    let created = post_with_token(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
     let created: Value = serde_json::from_str(&created.body).expect("a token");
     let secret = created["data"]["token"].as_str().expect("a token").to_owned();
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
@@ -375,7 +375,7 @@ async fn scripts_authenticate_with_api_tokens() {
     assert_eq!(server.send_raw(bearer).await.status, 404);
     let write = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
         403
     );
     assert_eq!(
@@ -389,24 +389,24 @@ async fn scripts_authenticate_with_api_tokens() {
         "{list:?}"
     );
     assert!(
-        post(&server, tokens, &make("prometheus", "of-reader"), &admin)
+        post_with_token(&server, tokens, &make("prometheus", "of-reader"), &admin)
             .await
             .status
             == 400
     );
     assert!(
-        post(&server, tokens, &make("ci", "no-such-role"), &admin)
+        post_with_token(&server, tokens, &make("ci", "no-such-role"), &admin)
             .await
             .status
             == 400
     );
 
     // The history names the token that was used.
-    let created = post(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
+    let created = post_with_token(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
     let created: Value = serde_json::from_str(&created.body).expect("a token");
     let ci = created["data"]["token"].as_str().expect("a token").to_owned();
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
         "true"
     );
     let audit = server
@@ -453,7 +453,7 @@ async fn administrator_enables_auth_on_all_nodes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn user_permissions_and_logins_are_reported() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
@@ -521,14 +521,14 @@ async fn cluster_with_users_requires_token_to_join() {
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_records_who_changed_what() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
-    let created = post(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    let created = post_with_token(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
     assert_eq!(created.body, "true");
     let writer = create_user(&server, &admin, "writer", "*:*:*", "rw").await;
     let config = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
         "true"
     );
 
@@ -588,11 +588,11 @@ async fn users_are_managed_by_local_commands() {
     use engine::local_command::{LocalCommand, LocalResponse as Came};
     let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
-    let before = token(&server, "nacos").await;
+    let before = access_token_for(&server, "nacos").await;
     let ask = async |errand: LocalCommand| {
         errand.submit(dir.path()).expect("the errand is written");
         wait_until("an answer", async || {
-            Came::take(dir.path()).expect("the answer is read")
+            Came::read_and_remove(dir.path()).expect("the answer is read")
         })
         .await
     };
@@ -644,7 +644,7 @@ async fn users_are_managed_by_local_commands() {
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let who = [
         ("nobody", String::new()),
         (

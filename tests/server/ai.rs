@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{create_user, server_with_auth, token};
+use support::accounts::{create_user, server_with_auth, access_token_for};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
@@ -278,7 +278,7 @@ fn build_zip(files: &[(&str, &[u8])]) -> Vec<u8> {
     writer.finish().expect("a zip file").into_inner()
 }
 
-async fn upload(server: &TestServer, file: &[u8]) -> HttpResponse {
+async fn upload_skill(server: &TestServer, file: &[u8]) -> HttpResponse {
     send_file(server, &format!("{SKILLS_PATH}/upload"), file).await
 }
 
@@ -306,7 +306,7 @@ async fn skills_are_uploaded_published_and_installed() {
         ("tidy-up/SKILL.md", SAMPLE_SKILL),
         ("tidy-up/scripts/run.sh", b"ls\n"),
     ]);
-    assert_eq!(response_data(&upload(&server, &file).await), "tidy-up");
+    assert_eq!(response_data(&upload_skill(&server, &file).await), "tidy-up");
     let name = ("skillName", "tidy-up");
     let version = response_data(
         &server
@@ -398,7 +398,7 @@ async fn malicious_uploads_are_rejected() {
         ("64 MiB of zeros", build_zip(&[main, ("a/zeros", &big)])),
         ("no zip file", b"PK\x03\x04 nonsense".to_vec()),
     ] {
-        let rejected = upload(&server, &file).await;
+        let rejected = upload_skill(&server, &file).await;
         assert!(matches!(rejected.status, 400 | 413), "{what}: {rejected:?}");
     }
     assert_eq!(
@@ -411,7 +411,7 @@ async fn malicious_uploads_are_rejected() {
 #[tokio::test(flavor = "multi_thread")]
 async fn ai_registry_enforces_permissions() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "public:*:ai/weather", "r").await;
     let specification = mcp_server_spec("1.0.0").to_string();
     let endpoint = json!({"type": "DIRECT", "data": {"address": "10.0.0.8", "port": "9000"}}).to_string();
@@ -459,7 +459,7 @@ async fn ai_registry_survives_restart() {
 }
 
 /// The files of a Nacos 3 export with an MCP server, in the original order. Nacos exports omit config tags.
-fn nacos_export() -> Vec<u8> {
+fn nacos_export_files() -> Vec<u8> {
     let id = "1f0d2a35-3b69-4f7f-9a53-0c8d5b1e7a42";
     let summary = json!({
         "id": id, "name": "orders", "protocol": "mcp-sse", "frontProtocol": "mcp-sse", "description": "Finds orders",
@@ -513,7 +513,7 @@ fn nacos_export() -> Vec<u8> {
 async fn mcp_servers_from_nacos_export_are_found_by_name() {
     let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let import = "/nacos/v3/console/cs/config/import?namespaceId=public&policy=ABORT";
-    let imported = send_file(&server, import, &nacos_export()).await;
+    let imported = send_file(&server, import, &nacos_export_files()).await;
     assert_eq!(response_data(&imported)["succCount"], 3, "{imported:?}");
     let mut client = Client::connect_to_address(server.grpc_address()).await;
     let query = json!({"namespaceId": "public", "mcpName": "orders"});
@@ -699,7 +699,7 @@ async fn search_does_not_match_tool_credentials() {
 #[tokio::test(flavor = "multi_thread")]
 async fn skills_are_found_by_keywords() {
     let server = TestServer::open(&[]).await;
-    response_data(&upload(&server, &build_zip(&[("tidy-up/SKILL.md", SAMPLE_SKILL)])).await);
+    response_data(&upload_skill(&server, &build_zip(&[("tidy-up/SKILL.md", SAMPLE_SKILL)])).await);
     response_data(
         &server
             .post(

@@ -5,7 +5,7 @@ use proto::nacos::ai::{
     AgentEndpointRequest, McpServerEndpointRequest, QueryMcpServerRequest, ReleaseMcpServerRequest,
 };
 use serde_json::{Value, json};
-use support::accounts::{create_user, post, server_with_auth, token};
+use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 
@@ -27,12 +27,12 @@ struct PermissionFixture {
 impl PermissionFixture {
     async fn open(permission: &str) -> PermissionFixture {
         let server = server_with_auth().await;
-        let admin = token(&server, "nacos").await;
+        let admin = access_token_for(&server, "nacos").await;
         let dana = create_user(&server, &admin, "dana", permission, "rw").await;
         let instance = format!(
             "serviceName=payment&ip={PAYMENT_INSTANCE_IP}&port=80&metadata=preserved.heart.beat.timeout%3D600000,preserved.ip.delete.timeout%3D600000"
         );
-        assert_ok(&post(&server, "/nacos/v1/ns/instance", &instance, &admin).await);
+        assert_ok(&post_with_token(&server, "/nacos/v1/ns/instance", &instance, &admin).await);
         PermissionFixture { server, admin, dana }
     }
 

@@ -3,7 +3,7 @@
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, token};
+use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, access_token_for};
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
 
@@ -40,7 +40,7 @@ impl AiClient<'_> {
         serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()
     }
 
-    async fn release(
+    async fn release_mcp_server(
         self,
         verb: &str,
         path: &str,
@@ -59,7 +59,7 @@ impl AiClient<'_> {
     }
 
     /// Returns the endpoint addresses that are registered for an MCP server version.
-    async fn addresses(self, version: &str) -> Vec<String> {
+    async fn endpoint_addresses(self, version: &str) -> Vec<String> {
         let service = format!("mcp-endpoints@@pay::{version}");
         let response = self
             .send("GET", "/nacos/v1/ns/instance/list", &[("serviceName", &service)])
@@ -88,7 +88,7 @@ impl AiClient<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn direct_endpoint_changes_only_on_commit() {
     let server = server_with_auth().await;
-    let token = token(&server, "nacos").await;
+    let token = access_token_for(&server, "nacos").await;
     let admin = AiClient {
         server: &server,
         token: &token,
@@ -103,33 +103,33 @@ async fn direct_endpoint_changes_only_on_commit() {
         [("propose", "true"), ("reason", "a new host")],
     );
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
         200
     );
     assert_eq!(
-        reader.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         403
     );
-    let proposal = reader.release("POST", "mcp", "1", "10.0.0.1", &proposed).await;
-    assert!(admin.addresses("1").await.is_empty());
+    let proposal = reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &proposed).await;
+    assert!(admin.endpoint_addresses("1").await.is_empty());
     admin.publish_proposal(&proposal).await;
     wait_until("the published server has its address", async || {
-        admin.addresses("1").await == ["10.0.0.1"]
+        admin.endpoint_addresses("1").await == ["10.0.0.1"]
     })
     .await;
 
     let proposal = reader
         .send("DELETE", "mcp", &[&proposed[..], &[("mcpName", "pay")]].concat())
         .await;
-    assert_eq!(admin.addresses("1").await, ["10.0.0.1"]);
+    assert_eq!(admin.endpoint_addresses("1").await, ["10.0.0.1"]);
     admin.publish_proposal(&proposal).await;
     wait_until("the deleted server has no service", async || {
-        admin.addresses("1").await.is_empty()
+        admin.endpoint_addresses("1").await.is_empty()
     })
     .await;
 
     assert_eq!(
-        admin.release("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
         200
     );
     let rules = [
@@ -142,21 +142,21 @@ async fn direct_endpoint_changes_only_on_commit() {
     for (version, more) in [("2", &[][..]), ("3", &[]), ("2", &dry)] {
         assert_ne!(
             admin
-                .release("PUT", "mcp", version, "10.6.6.6", more)
+                .release_mcp_server("PUT", "mcp", version, "10.6.6.6", more)
                 .await
                 .status,
             200
         );
     }
-    assert_eq!(admin.addresses("2").await, ["10.0.0.2"]);
-    assert!(admin.addresses("3").await.is_empty());
+    assert_eq!(admin.endpoint_addresses("2").await, ["10.0.0.2"]);
+    assert!(admin.endpoint_addresses("3").await.is_empty());
     server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn read_only_user_can_propose_prompt_and_agent() {
     let server = server_with_auth().await;
-    let token = token(&server, "nacos").await;
+    let token = access_token_for(&server, "nacos").await;
     let admin = AiClient {
         server: &server,
         token: &token,
@@ -200,7 +200,7 @@ async fn only_operator_can_enable_mcp_server() {
         token: "",
     };
     let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
-    anybody.release("POST", client, "1", "10.0.0.1", &[]).await;
+    anybody.release_mcp_server("POST", client, "1", "10.0.0.1", &[]).await;
     anybody
         .request_data("PUT", "mcp/status", &[named, ("enabled", "false")])
         .await;
@@ -210,7 +210,7 @@ async fn only_operator_can_enable_mcp_server() {
     for (version, more) in [("2", &[("createDraft", "true")][..]), ("3", &[])] {
         assert_eq!(
             anybody
-                .release("POST", client, version, "10.0.0.1", more)
+                .release_mcp_server("POST", client, version, "10.0.0.1", more)
                 .await
                 .status,
             200
@@ -218,7 +218,7 @@ async fn only_operator_can_enable_mcp_server() {
     }
     assert_eq!(
         anybody
-            .release("PUT", "mcp", "4", "10.0.0.1", &[("latest", "true")])
+            .release_mcp_server("PUT", "mcp", "4", "10.0.0.1", &[("latest", "true")])
             .await
             .status,
         200
@@ -281,7 +281,7 @@ async fn private_entry_is_indistinguishable_from_missing() {
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/other", "rw").await;
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         200
     );
     let card = json!({"skillMd": "---\nname: pay\ndescription: Pays\n---\n"}).to_string();
@@ -339,17 +339,17 @@ async fn private_entry_is_indistinguishable_from_missing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_route_leaves_mcp_server_with_partial_versions() {
     let test_server = server_with_auth().await;
-    let token = token(&test_server, "nacos").await;
+    let token = access_token_for(&test_server, "nacos").await;
     let admin = AiClient {
         server: &test_server,
         token: &token,
     };
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         200
     );
     assert_eq!(
-        admin.release("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin.release_mcp_server("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
         200
     );
     let audit = admin
@@ -360,7 +360,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         )
         .await;
     assert_eq!(
-        admin.release("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
+        admin.release_mcp_server("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
         200
     );
     let undo = json!({"undo": {"releases": [audit["items"][0]["release"]]}}).to_string();
@@ -378,10 +378,10 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
     // The scheduled time is in 2096, so it is never reached.
     let [first, second] = [[("atMs", "4000000000000")], [("atMs", "4000000001000")]];
     assert_eq!(
-        admin.release("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
+        admin.release_mcp_server("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
         200
     );
-    let rejected = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
+    let rejected = admin.release_mcp_server("PUT", "mcp", "5", "10.0.0.5", &second).await;
     assert!(rejected.body.contains("is already scheduled"), "{rejected:?}");
 
     let renamed =
@@ -409,7 +409,7 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
     };
     let proposed = [("propose", "true")];
     let rejected = stranger
-        .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
+        .release_mcp_server("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
         .await;
     assert!(
         rejected.body.contains("proposals require a login"),

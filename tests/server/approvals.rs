@@ -12,7 +12,7 @@ use proto::nacos::config::{ConfigPublishRequest, ConfigRemoveRequest};
 use serde_json::Value;
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
-use support::accounts::{assert_matches_fixture, create_user, token};
+use support::accounts::{assert_matches_fixture, create_user, access_token_for};
 use support::grpc_node::Client;
 use support::mock_ldap::MockDirectory;
 use support::test_server::{HttpResponse, TestServer};
@@ -269,7 +269,7 @@ async fn send_ok(server: &TestServer, header: &str, way: WritePath) -> Value {
     body.get_mut("data").map(Value::take).unwrap_or_default()
 }
 
-fn bearer(token: &str) -> String {
+fn bearer_header(token: &str) -> String {
     format!("authorization: Bearer {token}")
 }
 
@@ -404,8 +404,8 @@ async fn only_emergency_override_bypasses_approval_rule() {
         ("RNACOS_SERVER_IDENTITY_VALUE", SERVER_IDENTITY_HEADER.1),
     ];
     let server = server_with_settings(&directory, &settings).await;
-    let admin_token = token(&server, "nacos").await;
-    let admin = bearer(&admin_token);
+    let admin_token = access_token_for(&server, "nacos").await;
+    let admin = bearer_header(&admin_token);
     let writer = create_user(&server, &admin_token, "writer", "*:*:*", "rw").await;
     // Members of the group `ops` are administrators.
     let night = login_token(&server, "night", "dark").await;
@@ -431,7 +431,7 @@ async fn only_emergency_override_bypasses_approval_rule() {
     )
     .await;
     let api = created["token"].as_str().expect("a token").to_owned();
-    let night = bearer(&night);
+    let night = bearer_header(&night);
     send_ok(
         &server,
         &admin,
@@ -454,9 +454,9 @@ async fn only_emergency_override_bypasses_approval_rule() {
 
     let clients = [
         ("administrator", admin.clone(), ""),
-        ("user", bearer(&writer), ""),
-        ("company", bearer(&linked), ""),
-        ("token", bearer(&api), ""),
+        ("user", bearer_header(&writer), ""),
+        ("company", bearer_header(&linked), ""),
+        ("token", bearer_header(&api), ""),
         (
             "identity",
             format!("{}: {}", SERVER_IDENTITY_HEADER.0, SERVER_IDENTITY_HEADER.1),
@@ -464,7 +464,7 @@ async fn only_emergency_override_bypasses_approval_rule() {
         ),
         ("night", night.clone(), ""),
         ("admin+why", admin.clone(), "&emergencyReason=fire"),
-        ("token+why", bearer(&api), "&emergencyReason=fire"),
+        ("token+why", bearer_header(&api), "&emergencyReason=fire"),
         ("night+why", night.clone(), "&emergencyReason=fire"),
     ];
     let mut table = String::from(
@@ -623,7 +623,7 @@ fn every_config_route_has_approval_test() {
 async fn dry_run_reports_changes_that_need_approval() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = bearer(&token(&server, "nacos").await);
+    let admin = bearer_header(&access_token_for(&server, "nacos").await);
     let bind = write_path("", "POST", "/v1/auth/roles", "role=ROLE_EMERGENCY&username=nacos");
     assert_eq!(send(&server, &admin, &bind).await.status, 200);
     let before = reset_config_and_rule(&server, &admin).await;
@@ -653,10 +653,10 @@ async fn dry_run_reports_changes_that_need_approval() {
 async fn proposal_is_approved_published_and_audited() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin_token = token(&server, "nacos").await;
-    let admin = bearer(&admin_token);
-    let reader = bearer(&create_user(&server, &admin_token, "rita", "public:*:*", "r").await);
-    let writer = bearer(&create_user(&server, &admin_token, "will", "public:*:*", "rw").await);
+    let admin_token = access_token_for(&server, "nacos").await;
+    let admin = bearer_header(&admin_token);
+    let reader = bearer_header(&create_user(&server, &admin_token, "rita", "public:*:*", "r").await);
+    let writer = bearer_header(&create_user(&server, &admin_token, "will", "public:*:*", "rw").await);
     send_ok(
         &server,
         &admin,

@@ -7,7 +7,7 @@ use support::test_server::TestServer;
 use support::wait::wait_until;
 
 /// Returns the status of the single cluster member from the console API.
-async fn only_member_status(server: &TestServer) -> Value {
+async fn single_member_status(server: &TestServer) -> Value {
     let response = server.get("/nacos/v3/console/rnacos/members").await;
     let mut response: Value = serde_json::from_str(&response.body).expect("JSON");
     response["data"][0].take()
@@ -15,7 +15,7 @@ async fn only_member_status(server: &TestServer) -> Value {
 
 /// Returns the usage and the limit of a quota.
 async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
-    let member = only_member_status(server).await;
+    let member = single_member_status(server).await;
     let shares = member["shares"].as_array().expect("a list");
     let share = shares.iter().find(|share| share["of"] == of).expect("the share");
     let number = |name: &str| share[name].as_u64().expect("a number");
@@ -88,7 +88,7 @@ async fn operators_are_warned_before_connections_are_rejected() {
     }
     assert_eq!(quota_usage(&server, "connections").await, (8, 10));
     let is_told = async || {
-        only_member_status(&server).await["notices"]
+        single_member_status(&server).await["notices"]
             .to_string()
             .contains("capacity for connections")
     };

@@ -21,7 +21,7 @@ use self::known_differences::{
 use self::replay::{Case, ReplayPass};
 
 /// Recorded requests with their responses.
-struct Suite {
+struct RecordedSuite {
     name: &'static str,
     /// Context path of the requests. The console of Nacos 3 has none.
     context: &'static str,
@@ -31,7 +31,7 @@ struct Suite {
 
 macro_rules! suite {
     ($name:literal, $context:literal) => {
-        Suite {
+        RecordedSuite {
             name: $name,
             context: $context,
             cases: include_str!(concat!("../suites/oracle/cases_", $name, ".json")),
@@ -133,14 +133,14 @@ impl Node {
 
 /// Number of cases whose responses match the Nacos recordings.
 #[derive(Default)]
-struct Score {
+struct MatchCounts {
     scored: usize,
     lenient: usize,
     strict: usize,
 }
 
-async fn compare_with_recordings(suites: &[Suite], settings: &[(&str, &str)]) {
-    let (mut score, mut failures) = (Score::default(), Vec::new());
+async fn compare_with_recordings(suites: &[RecordedSuite], settings: &[(&str, &str)]) {
+    let (mut score, mut failures) = (MatchCounts::default(), Vec::new());
     for suite in suites {
         replay_suite(suite, settings, &mut score, &mut failures).await;
     }
@@ -170,9 +170,9 @@ async fn compare_with_recordings(suites: &[Suite], settings: &[(&str, &str)]) {
 }
 
 async fn replay_suite(
-    suite: &Suite,
+    suite: &RecordedSuite,
     settings: &[(&str, &str)],
-    score: &mut Score,
+    score: &mut MatchCounts,
     failures: &mut Vec<String>,
 ) {
     let node = Node::start(settings).await;
@@ -193,7 +193,7 @@ async fn replay_suite(
                 .is_none_or(|recorded| diff(&case, recorded, response, Strictness::Strict).is_empty())
         };
         let response = pass.send(&case, agrees).await;
-        let is_scored = |recorded: &&RecordedResponse<'_>| case.is_scored() && !recorded.is_disabled_path();
+        let is_scored = |recorded: &&RecordedResponse<'_>| case.counts_toward_match_rate() && !recorded.is_disabled_path();
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };
@@ -214,7 +214,7 @@ async fn replay_suite(
         }
         let lenient = diff(&case, recorded, &response, Strictness::Lenient);
         let is_known = KNOWN_DIFFERENCES.iter().any(|(name, _)| *name == case.name());
-        if case.is_anonymous_list() {
+        if case.is_anonymous_namespace_list() {
             continue;
         }
         if SUPERSEDED_RECORDINGS

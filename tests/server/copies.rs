@@ -1,7 +1,7 @@
 //! Every way in which the server copies a config preserves all its attributes.
 //!
 //! Goal: the data key of an encrypted config, or any other attribute, is never lost. Method: a config with every
-//! attribute goes through each way of copying, and the entire copy is compared. [`every_attribute`] lists each field of
+//! attribute goes through each way of copying, and the entire copy is compared. [`all_attribute_fields`] lists each field of
 //! `Attributes`, so a new field causes a compile error here until it has a value.
 
 use std::net::SocketAddr;
@@ -24,7 +24,7 @@ const CONTENT: &str = "AAAA";
 const DATA_ID: &str = "cipher-aes-db.yaml";
 
 /// A value for each attribute, as form fields of a publish.
-fn every_attribute() -> Vec<(&'static str, String)> {
+fn all_attribute_fields() -> Vec<(&'static str, String)> {
     let Attributes {
         kind,
         app_name,
@@ -269,7 +269,7 @@ async fn copies_preserve_empty_attribute_values() {
 #[tokio::test(flavor = "multi_thread")]
 async fn every_copy_method_preserves_all_attributes() {
     let shop = CopyFixture::open().await;
-    let attributes = every_attribute();
+    let attributes = all_attribute_fields();
     shop.publish("from", CONTENT, &attributes).await;
     let original = shop.content_and_attributes("from").await;
     let given = attributes

@@ -24,7 +24,7 @@ struct DnsPort {
 }
 
 impl DnsPort {
-    fn free() -> DnsPort {
+    fn find_free() -> DnsPort {
         let port = support::ports::free();
         DnsPort {
             address: (Ipv4Addr::LOCALHOST, port).into(),
@@ -95,7 +95,7 @@ async fn next_response(stream: &mut TcpStream) -> Option<Message> {
     Some(Message::from_vec(&bytes).expect("a response"))
 }
 
-fn addresses(answer: &Message) -> String {
+fn answer_addresses(answer: &Message) -> String {
     let all: BTreeSet<String> = answer
         .answers
         .iter()
@@ -127,19 +127,19 @@ async fn get_data(server: &TestServer, target: &str) -> Value {
 
 #[tokio::test]
 async fn dns_responses_track_registry() {
-    let port = DnsPort::free();
+    let port = DnsPort::find_free();
     let server = TestServer::open(&[port.setting(), ("RNACOS_DNS_NAMESPACES", "public,dev")]).await;
     port.wait_for_response_code("orders.nacos.", ResponseCode::NXDomain)
         .await;
     register(&server, "serviceName=orders&ip=10.0.0.1").await;
-    assert_eq!(addresses(&port.query_udp("orders.nacos.").await), "10.0.0.1");
+    assert_eq!(answer_addresses(&port.query_udp("orders.nacos.").await), "10.0.0.1");
     register(&server, "serviceName=orders&ip=10.0.0.2").await;
     register(&server, "serviceName=orders&ip=10.0.0.1&enabled=false").await;
-    assert_eq!(addresses(&port.query_udp("orders.nacos.").await), "10.0.0.2");
+    assert_eq!(answer_addresses(&port.query_udp("orders.nacos.").await), "10.0.0.2");
     register(&server, "serviceName=orders&ip=10.0.0.2&healthy=false").await;
     let empty = port.query_udp("orders.nacos.").await;
     assert_eq!(
-        (empty.response_code, addresses(&empty).as_str()),
+        (empty.response_code, answer_addresses(&empty).as_str()),
         (ResponseCode::NoError, "")
     );
 
@@ -149,7 +149,7 @@ async fn dns_responses_track_registry() {
     let both = ["s.g.dev.nacos.", "s.g.prod.nacos."].map(|name| with_length_prefix(&dns_query(name)));
     stream.write_all(&both.concat()).await.expect("sent");
     assert_eq!(
-        addresses(&next_response(&mut stream).await.expect("the first")),
+        answer_addresses(&next_response(&mut stream).await.expect("the first")),
         "10.0.1.1"
     );
     assert_eq!(
@@ -176,7 +176,7 @@ async fn dns_responses_track_registry() {
 
 #[tokio::test]
 async fn only_listed_namespaces_are_served_with_auth() {
-    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a directory")), DnsPort::free());
+    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a directory")), DnsPort::find_free());
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
     wait_until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";
@@ -200,7 +200,7 @@ async fn only_listed_namespaces_are_served_with_auth() {
     )
     .await;
     assert_eq!(
-        addresses(
+        answer_addresses(
             &port
                 .wait_for_response_code("db.nacos.", ResponseCode::NoError)
                 .await
@@ -212,7 +212,7 @@ async fn only_listed_namespaces_are_served_with_auth() {
 
 #[tokio::test]
 async fn dns_port_stays_closed_while_waiting_for_cluster() {
-    let (dir, port) = (tempfile::tempdir().expect("a directory"), DnsPort::free());
+    let (dir, port) = (tempfile::tempdir().expect("a directory"), DnsPort::find_free());
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &dir.path().to_string_lossy()),
         ("RNACOS_SDK_HOST", "127.0.0.1"),
@@ -240,7 +240,7 @@ async fn dns_port_stays_closed_while_waiting_for_cluster() {
 
 #[tokio::test]
 async fn idle_connections_are_evicted_for_new_ones() {
-    let port = DnsPort::free();
+    let port = DnsPort::find_free();
     let server = TestServer::open(&[port.setting()]).await;
     let mut open = Vec::new();
     for _ in 0..260 {
@@ -250,7 +250,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
             .await
             .expect("sent");
         assert_eq!(
-            addresses(&next_response(&mut stream).await.expect("a response")),
+            answer_addresses(&next_response(&mut stream).await.expect("a response")),
             "1.2.3.4"
         );
         open.push(stream);
@@ -263,7 +263,7 @@ async fn idle_connections_are_evicted_for_new_ones() {
 #[tokio::test]
 async fn resolver_gets_all_responses_under_overload() {
     const QUERY_NAME: &str = "1-2-3-4.addr.nacos.";
-    let port = DnsPort::free();
+    let port = DnsPort::find_free();
     let server = TestServer::open(&[port.setting()]).await;
     // The server runs on the thread of this test, so blocking that thread delays its timers.
     let blocking = tokio::spawn(async {
@@ -295,7 +295,7 @@ async fn resolver_gets_all_responses_under_overload() {
 
 #[tokio::test]
 async fn console_gets_dns_name_or_reason_it_is_unavailable() {
-    let port = DnsPort::free();
+    let port = DnsPort::find_free();
     let server = TestServer::open(&[
         CONSOLE_AUTH_DISABLED,
         port.setting(),

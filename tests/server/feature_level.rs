@@ -38,7 +38,7 @@ async fn read_feature_level(http: SocketAddr) -> u32 {
     line.expect("the level").parse().expect("a number")
 }
 
-async fn wait_for_level(cluster: &Cluster, wanted: u32) {
+async fn wait_for_feature_level(cluster: &Cluster, wanted: u32) {
     for http in cluster.http_addresses() {
         wait_until(&format!("{http} is at level {wanted}"), async || {
             read_feature_level(http).await == wanted
@@ -62,14 +62,14 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
     let mut cluster = Cluster::start_with_voters(3, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
     for id in [3, 2] {
         restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
-        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+        wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     }
     // A node can be downgraded to the old version until the level is raised.
     restart(&mut cluster, 2, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 2, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
 
     let stopped = cluster.take_node(3).stop_keeping_data().await;
     let old = stopped.with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL));
@@ -80,9 +80,9 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
             && sentence.contains(&format!("supports levels up to {OLD_FEATURE_LEVEL}")),
         "{sentence}"
     );
-    let stranger = Node::fresh(4)
+    let stranger = Node::with_empty_data_dir(4)
         .with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL))
-        .joining(cluster.peer_address());
+        .with_join_address(cluster.peer_address());
     let rejected = stranger.try_start().await.err().expect("it is too old");
     let sentence = format!("{rejected:#}");
     assert!(
@@ -97,16 +97,16 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
             .expect("its data is untouched"),
     );
     cluster.wait_until_applied().await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_raises_level_automatically() {
     let mut cluster = Cluster::start_with_voters(1, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
-    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
@@ -125,12 +125,12 @@ async fn one_member_pins_cluster_level_until_unpinned() {
     // Both nodes support the new level. If it had been raised, the old version could not start any more.
     for id in [1, 2] {
         restart(&mut cluster, id, OLD_FEATURE_LEVEL).await;
-        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+        wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
         restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
     }
     let mut released = cluster.take_node(2).stop_keeping_data().await;
     released.feature_level_max = None;
     cluster.add(released.try_start().await.expect("it starts"));
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }

@@ -261,13 +261,13 @@ async fn duplicate_listings_are_short_lived() {
     let mut times = Vec::new();
     while times.last().is_none_or(|time| *time >= Duration::from_secs(1)) {
         assert!(times.len() < 3, "an address was listed twice for {times:?}");
-        times.push(Box::pin(longest_double_listing()).await);
+        times.push(Box::pin(longest_duplicate_listing()).await);
     }
 }
 
 /// Migrates the applications of many services and back, and returns the longest time for which the mock Nacos listed an
 /// address twice because two clients had registered it.
-async fn longest_double_listing() -> Duration {
+async fn longest_duplicate_listing() -> Duration {
     const SERVICE_COUNT: u16 = 40;
     let nacos = MockNacos::start();
     let name = |port: u16| format!("shop{port}");

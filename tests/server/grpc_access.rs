@@ -14,11 +14,11 @@ use proto::nacos::naming::{
     ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
 };
 use proto::nacos::remote::HealthCheckRequest;
-use support::accounts::{assert_matches_fixture, create_user, post, server_with_auth, token};
+use support::accounts::{assert_matches_fixture, create_user, post_with_token, server_with_auth, access_token_for};
 use support::grpc_node::Client;
 use support::wait::wait_until;
 
-fn publish(content: &str) -> ConfigPublishRequest<'_> {
+fn publish_request(content: &str) -> ConfigPublishRequest<'_> {
     ConfigPublishRequest {
         data_id: "a".into(),
         group: "g".into(),
@@ -28,7 +28,7 @@ fn publish(content: &str) -> ConfigPublishRequest<'_> {
     }
 }
 
-fn listen() -> ConfigBatchListenRequest<'static> {
+fn listen_request() -> ConfigBatchListenRequest<'static> {
     ConfigBatchListenRequest {
         listen: true,
         config_listen_contexts: vec![ListenContext {
@@ -41,7 +41,7 @@ fn listen() -> ConfigBatchListenRequest<'static> {
     }
 }
 
-fn register(port: i32) -> InstanceRequest<'static> {
+fn register_request(port: i32) -> InstanceRequest<'static> {
     InstanceRequest {
         namespace: "dev".into(),
         group_name: "g".into(),
@@ -56,7 +56,7 @@ fn register(port: i32) -> InstanceRequest<'static> {
     }
 }
 
-fn subscribe() -> SubscribeServiceRequest<'static> {
+fn subscribe_request() -> SubscribeServiceRequest<'static> {
     SubscribeServiceRequest {
         namespace: "dev".into(),
         group_name: "g".into(),
@@ -91,7 +91,7 @@ fn message_type_name<M: proto::nacos::Message>(_: &M) -> &'static str {
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let mut clients = Vec::new();
     for (name, resource, action) in [
         ("nobody", "", ""),
@@ -120,13 +120,13 @@ async fn permission_matrix_matches_fixture() {
     lines! { table, clients,
         HealthCheckRequest::default();
         ConfigQueryRequest { data_id: "a".into(), group: "g".into(), tenant: "dev".into(), ..ConfigQueryRequest::default() };
-        publish("1");
+        publish_request("1");
         ConfigRemoveRequest { data_id: "a".into(), group: "g".into(), tenant: "dev".into(), ..ConfigRemoveRequest::default() };
-        listen();
+        listen_request();
         ConfigFuzzyWatchRequest {
             group_key_pattern: "dev>>g>>*".into(), watch_type: "WATCH".into(), ..ConfigFuzzyWatchRequest::default()
         };
-        register(1);
+        register_request(1);
         BatchInstanceRequest {
             namespace: "dev".into(), group_name: "g".into(), service_name: "s".into(),
             kind: "batchRegisterInstance".into(), ..BatchInstanceRequest::default()
@@ -140,7 +140,7 @@ async fn permission_matrix_matches_fixture() {
         ServiceQueryRequest {
             namespace: "dev".into(), group_name: "g".into(), service_name: "s".into(), ..ServiceQueryRequest::default()
         };
-        subscribe();
+        subscribe_request();
         ServiceListRequest {
             namespace: "dev".into(), group_name: "g".into(), page_no: 1, page_size: 9, ..ServiceListRequest::default()
         };
@@ -165,7 +165,7 @@ async fn permission_matrix_matches_fixture() {
 #[tokio::test(flavor = "multi_thread")]
 async fn revoking_permission_ends_only_affected_watches() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let keeper = create_user(&server, &admin, "keeper", "dev:*:*", "rw").await;
     let mut writer = Client::connect_to_address(server.grpc_address()).await;
@@ -176,11 +176,11 @@ async fn revoking_permission_ends_only_affected_watches() {
     for (client, token) in [(&mut loses, &reader), (&mut keeps, &keeper)] {
         let header = [("accessToken", token.as_str())];
         assert_eq!(
-            client.send_request_with_headers(&subscribe(), &header).await.body["resultCode"],
+            client.send_request_with_headers(&subscribe_request(), &header).await.body["resultCode"],
             200
         );
         assert_eq!(
-            client.send_request_with_headers(&listen(), &header).await.body["resultCode"],
+            client.send_request_with_headers(&listen_request(), &header).await.body["resultCode"],
             200
         );
     }
@@ -195,14 +195,14 @@ async fn revoking_permission_ends_only_affected_watches() {
     let header = [("accessToken", admin.as_str())];
     assert_eq!(
         writer
-            .send_request_with_headers(&register(80), &header)
+            .send_request_with_headers(&register_request(80), &header)
             .await
             .body["resultCode"],
         200
     );
     assert_eq!(
         writer
-            .send_request_with_headers(&publish("1"), &header)
+            .send_request_with_headers(&publish_request("1"), &header)
             .await
             .body["resultCode"],
         200
@@ -237,7 +237,7 @@ async fn revoking_permission_ends_only_affected_watches() {
         let delete =
             format!("DELETE /nacos/v1/auth/roles?{delete}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
         assert_eq!(server.send_raw(delete).await.status, 200);
-        let written = post(
+        let written = post_with_token(
             &server,
             "/nacos/v1/cs/configs",
             "dataId=a&group=g&tenant=dev&content=2",
@@ -266,10 +266,10 @@ async fn node_without_user_support_responds_as_not_ready() {
     };
     let rejected = [
         client.send_request(&query).await,
-        client.send_request(&publish("1")).await,
-        client.send_request(&listen()).await,
-        client.send_request(&register(1)).await,
-        client.send_request(&subscribe()).await,
+        client.send_request(&publish_request("1")).await,
+        client.send_request(&listen_request()).await,
+        client.send_request(&register_request(1)).await,
+        client.send_request(&subscribe_request()).await,
     ];
     for response in rejected {
         assert_eq!(response.body["errorCode"], 300, "{response:?}");

@@ -8,7 +8,7 @@ use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
     ConfigRemoveRequest,
 };
-use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish, pushed_config_key};
+use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish_request, pushed_config_key};
 use serde_json::{Value, json};
 use support::grpc_client as client;
 use support::wait::with_timeout;
@@ -35,7 +35,7 @@ async fn published_config_is_immediately_readable_in_sdk_format() {
             ]
             .map(|(key, value)| (key.into(), value.into()))
             .into(),
-            ..publish("app", "1")
+            ..publish_request("app", "1")
         })
         .await;
     assert_eq!(published.type_name, "ConfigPublishResponse");
@@ -61,7 +61,7 @@ async fn unmodified_content_is_not_resent() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("app", "1").await;
-    let mut asked = requests::query("app");
+    let mut asked = requests::query_request("app");
     asked.local_md5 = Some(MD5_OF_CONTENT_1.into());
     let mut known = client.send_request(&asked).await;
     drop(known.body["lastModified"].take());
@@ -89,7 +89,7 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
     client.publish("app", "1").await;
     let tagged = ConfigQueryRequest {
         tag: Some("blue".into()),
-        ..requests::query("app")
+        ..requests::query_request("app")
     };
     assert_eq!(
         client.send_request(&tagged).await.body,
@@ -147,7 +147,7 @@ async fn invalid_parameters_get_typed_response() {
     }
     let long_tag = ConfigPublishRequest {
         addition_map: [("tag".into(), "t".repeat(17).into())].into(),
-        ..publish("app", "1")
+        ..publish_request("app", "1")
     };
     check(client.send_request(&long_tag).await, "ConfigPublishResponse");
     let read = client.query("app").await;
@@ -166,7 +166,7 @@ async fn gray_versions_match_by_address_and_tag() {
     ] {
         let variant = ConfigPublishRequest {
             addition_map: [(key.into(), value.into())].into(),
-            ..publish("app", content)
+            ..publish_request("app", content)
         };
         assert_eq!(client.send_request(&variant).await.body["resultCode"], 200);
     }
@@ -182,7 +182,7 @@ async fn gray_versions_match_by_address_and_tag() {
     );
     let asked = ConfigQueryRequest {
         tag: Some("blue".into()),
-        ..requests::query("app")
+        ..requests::query_request("app")
     };
     let tagged = other.send_request(&asked).await.body;
     assert_eq!(
@@ -190,7 +190,7 @@ async fn gray_versions_match_by_address_and_tag() {
         (&json!("tagged"), &json!("blue"))
     );
     let by_header = client
-        .send_request_with_headers(&requests::query("app"), &[("Vipserver-Tag", "blue")])
+        .send_request_with_headers(&requests::query_request("app"), &[("Vipserver-Tag", "blue")])
         .await
         .body;
     assert_eq!(
@@ -217,7 +217,7 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
     let compare = |content: String, md5: &'static str| ConfigPublishRequest {
         cas_md5: Some(md5.into()),
         content: content.into(),
-        ..publish("app", "")
+        ..publish_request("app", "")
     };
     let absent = client
         .send_request(&compare("1".to_owned(), MD5_OF_CONTENT_1))
@@ -268,7 +268,7 @@ async fn concurrent_create_if_absent_has_one_winner() {
             let request = ConfigPublishRequest {
                 cas_md5: Some("0".into()),
                 content: racer.to_string().into(),
-                ..publish("", "")
+                ..publish_request("", "")
             };
             let name = name.clone();
             racers.push(tokio::spawn(async move {

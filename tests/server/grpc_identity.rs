@@ -15,7 +15,7 @@ use proto::nacos::config::{
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use proto::nacos::remote::HealthCheckRequest;
 use serde_json::Value;
-use support::accounts::{PASSWORD, admin_token, create_user, post, server_with_auth, token};
+use support::accounts::{PASSWORD, admin_token, create_user, post_with_token, server_with_auth, access_token_for};
 use support::grpc_node::{Client, GrpcResponse};
 use support::test_server::TestServer;
 
@@ -48,7 +48,7 @@ impl SdkClient {
 
     /// Listens to configs of group `g`. Returns the names in the response, or the error code.
     async fn listen(&mut self, names: &[&str]) -> Result<Vec<String>, Value> {
-        let response = self.send_request(&listen(names)).await;
+        let response = self.send_request(&listen_request(names)).await;
         if response.body["resultCode"] != 200 {
             return Err(response.body["errorCode"].clone());
         }
@@ -99,7 +99,7 @@ impl SdkClient {
     }
 }
 
-fn listen(names: &[&str]) -> ConfigBatchListenRequest<'static> {
+fn listen_request(names: &[&str]) -> ConfigBatchListenRequest<'static> {
     let context = |name: &&str| ListenContext {
         data_id: (*name).to_owned().into(),
         group: "g".into(),
@@ -128,18 +128,18 @@ fn push_subject(push: &Payload) -> String {
 async fn publish(server: &TestServer, admin: &str, name: &str, content: &str) {
     let form = format!("dataId={name}&group=g&tenant=dev&content={content}");
     assert_eq!(
-        post(server, "/nacos/v1/cs/configs", &form, admin).await.body,
+        post_with_token(server, "/nacos/v1/cs/configs", &form, admin).await.body,
         "true"
     );
 }
 
-async fn grant(server: &TestServer, admin: &str, role: &str, resource: &str) {
+async fn grant_permission(server: &TestServer, admin: &str, role: &str, resource: &str) {
     let form = format!("role={role}&resource={resource}&action=r");
-    let granted = post(server, "/nacos/v1/auth/permissions", &form, admin).await;
+    let granted = post_with_token(server, "/nacos/v1/auth/permissions", &form, admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
 }
 
-async fn delete(server: &TestServer, admin: &str, target: &str) {
+async fn send_auth_delete(server: &TestServer, admin: &str, target: &str) {
     let request = format!("DELETE /nacos/v1/auth/{target}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(server.send_raw(request).await.status, 200);
 }
@@ -157,7 +157,7 @@ pub(crate) async fn wait_for_permission_check(server: &TestServer, admin: &str) 
         let listeners =
             format!("/nacos/v1/cs/configs/listener?dataId={name}&group=g&tenant=dev&accessToken={admin}");
         assert!(server.get(&listeners).await.body.contains("10.1.2.3"));
-        delete(server, admin, &format!("users?username={name}")).await;
+        send_auth_delete(server, admin, &format!("users?username={name}")).await;
         wait_until("the listener is removed", async || {
             !server.get(&listeners).await.body.contains("10.1.2.3")
         })
@@ -192,7 +192,7 @@ async fn expect_config_and_service_pushes(app: &mut SdkClient) {
 #[tokio::test(flavor = "multi_thread")]
 async fn unauthenticated_requests_do_not_cancel_watches() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let mut app = SdkClient::new(&server, &reader).await;
     assert_eq!(app.listen(&["a"]).await, Ok(Vec::new()));
@@ -248,7 +248,7 @@ async fn enabling_auth_ends_only_anonymous_watches() {
 #[tokio::test(flavor = "multi_thread")]
 async fn password_change_revokes_older_sessions_by_default() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let _provider = register(&server, &admin).await;
     let reader = create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let mut app = SdkClient::new(&server, &reader).await;
@@ -271,7 +271,7 @@ async fn password_change_revokes_older_sessions_by_default() {
         waited.is_err(),
         "a login with the old password is told of changes"
     );
-    app.token = token(&server, "reader").await;
+    app.token = access_token_for(&server, "reader").await;
     app.read("other").await;
     app.expect_change_and_read("a").await;
     server.close().await;
@@ -280,7 +280,7 @@ async fn password_change_revokes_older_sessions_by_default() {
 #[tokio::test(flavor = "multi_thread")]
 async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     for name in ["a", "b"] {
         publish(&server, &admin, name, "1").await;
     }
@@ -295,9 +295,9 @@ async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     app.expect_change_and_read("a").await;
 
     // The client sends no new request.
-    grant(&server, &admin, "of-reader", "dev:g:config/b").await;
+    grant_permission(&server, &admin, "of-reader", "dev:g:config/b").await;
     app.expect_change_and_read("b").await;
-    delete(
+    send_auth_delete(
         &server,
         &admin,
         "permissions?role=of-reader&resource=dev:g:config/b&action=r",
@@ -307,7 +307,7 @@ async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
     publish(&server, &admin, "b", "3").await;
     publish(&server, &admin, "a", "3").await;
     app.expect_change_and_read("a").await;
-    grant(&server, &admin, "of-reader", "dev:g:config/b").await;
+    grant_permission(&server, &admin, "of-reader", "dev:g:config/b").await;
     app.expect_change_and_read("b").await;
     server.close().await;
 }
@@ -315,12 +315,12 @@ async fn forbidden_config_does_not_block_others_and_is_pushed_once_allowed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_subscription_is_served_once_allowed() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let _provider = register(&server, &admin).await;
     let reader = create_user(&server, &admin, "reader", "dev:other:*", "r").await;
     let mut app = SdkClient::new(&server, &reader).await;
     assert_eq!(app.subscribe().await.body["errorCode"], 403);
-    grant(&server, &admin, "of-reader", "dev:g:*").await;
+    grant_permission(&server, &admin, "of-reader", "dev:g:*").await;
     assert_eq!(app.next_push_subject().await, "service 1");
     // A client with an invalid token subscribes, and another thread of the same SDK logs in again.
     let mut late = SdkClient::new(&server, "ended").await;
@@ -334,7 +334,7 @@ async fn rejected_subscription_is_served_once_allowed() {
 #[tokio::test(flavor = "multi_thread")]
 async fn fuzzy_watch_shows_only_readable_names() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     for name in ["a", "b"] {
         publish(&server, &admin, name, "1").await;
     }
@@ -353,7 +353,7 @@ async fn fuzzy_watch_shows_only_readable_names() {
     app.client
         .acknowledge(&push, "ConfigFuzzyWatchSyncResponse")
         .await;
-    grant(&server, &admin, "of-reader", "dev:g:config/b").await;
+    grant_permission(&server, &admin, "of-reader", "dev:g:config/b").await;
     let push = app.client.expect_push().await;
     assert_eq!(client::json(&push)["groupKey"], "b+g+dev");
     server.close().await;
@@ -411,7 +411,7 @@ async fn expired_token_stays_valid_on_connection_that_used_it() {
     let put = format!("PUT /nacos/v1/auth/users?{form}&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n");
     assert_eq!(server.send_raw(put).await.status, 200);
     assert_eq!(changed.read("a").await.body["errorCode"], 403);
-    delete(&server, &admin, "users?username=stays").await;
+    send_auth_delete(&server, &admin, "users?username=stays").await;
     assert_eq!(app.read("a").await.body["errorCode"], 403);
     server.close().await;
 }

@@ -4,8 +4,8 @@ mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
 use requests::{
-    Subscriber as _, batch_register_request, deregister, instance_with_port, ports, query, register,
-    service_list_request, service_timestamp, subscribe,
+    Subscriber as _, batch_register_request, deregister_request, instance_with_port, instance_ports, query_request, register_request,
+    service_list_request, service_timestamp, subscribe_request,
 };
 use serde_json::json;
 use support::grpc_client as client;
@@ -19,7 +19,7 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
     let registered = client
         .send_request(&InstanceRequest {
             request_id: Some("7".into()),
-            ..register("shop", 80)
+            ..register_request("shop", 80)
         })
         .await;
     assert_eq!(registered.type_name, "InstanceResponse");
@@ -27,7 +27,7 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
         registered.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "requestId": "7", "type": "registerInstance"})
     );
-    let mut found = client.send_request(&query("shop")).await;
+    let mut found = client.send_request(&query_request("shop")).await;
     assert_eq!(found.type_name, "QueryServiceResponse");
     let stamp = found.body["serviceInfo"]["lastRefTime"].take();
     assert!(stamp.as_i64().is_some_and(|ms| ms > 1_600_000_000_000));
@@ -42,12 +42,12 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
                 "instanceHeartBeatInterval": 5_000, "instanceHeartBeatTimeOut": 15_000,
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
-    let gone = client.send_request(&deregister("shop", 80)).await;
+    let gone = client.send_request(&deregister_request("shop", 80)).await;
     assert_eq!(
         gone.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "deregisterInstance"})
     );
-    assert_eq!(ports(&client.send_request(&query("shop")).await.body), [0; 0]);
+    assert_eq!(instance_ports(&client.send_request(&query_request("shop")).await.body), [0; 0]);
     node.stop().await;
 }
 
@@ -55,11 +55,11 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
 async fn unknown_service_is_returned_empty() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let found = client.send_request(&query("none")).await;
+    let found = client.send_request(&query_request("none")).await;
     assert_eq!(found.body["errorCode"], json!(0));
     assert_eq!(found.body["serviceInfo"]["hosts"], json!([]));
     assert!(found.body["serviceInfo"]["lastRefTime"].as_i64() > Some(1_600_000_000_000));
-    let gone = client.send_request(&deregister("none", 80)).await;
+    let gone = client.send_request(&deregister_request("none", 80)).await;
     assert_eq!(gone.body["resultCode"], json!(200));
     node.stop().await;
 }
@@ -68,10 +68,10 @@ async fn unknown_service_is_returned_empty() {
 async fn registration_replaces_instances_of_connection_in_service() {
     let node = Node::start().await;
     let (mut client, mut reader) = (node.client().await, node.client().await);
-    client.send_request(&register("shop", 80)).await;
-    client.send_request(&register("shop", 81)).await;
+    client.send_request(&register_request("shop", 80)).await;
+    client.send_request(&register_request("shop", 81)).await;
     assert_eq!(
-        ports(&reader.send_request(&query("shop")).await.body),
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
         [81],
         "it has moved"
     );
@@ -82,16 +82,16 @@ async fn registration_replaces_instances_of_connection_in_service() {
         response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "batchRegisterInstance"})
     );
-    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [82, 83]);
+    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [82, 83]);
     client
         .send_request(&batch_register_request("shop", &[83, 84]))
         .await;
-    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [83, 84]);
-    client.send_request(&register("other", 1)).await;
+    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [83, 84]);
+    client.send_request(&register_request("other", 1)).await;
     drop(client);
     // When the connection ends, its instances are removed.
     wait_until("the instances are removed", async || {
-        ports(&reader.send_request(&query("shop")).await.body).is_empty()
+        instance_ports(&reader.send_request(&query_request("shop")).await.body).is_empty()
     })
     .await;
     node.stop().await;
@@ -102,12 +102,12 @@ async fn two_connections_may_register_same_instance() {
     let node = Node::start().await;
     let (mut old, mut new) = (node.client().await, node.client().await);
     let mut reader = node.client().await;
-    old.send_request(&register("shop", 80)).await;
-    new.send_request(&register("shop", 80)).await;
-    old.send_request(&deregister("shop", 80)).await;
-    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [80]);
-    new.send_request(&deregister("shop", 80)).await;
-    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [0; 0]);
+    old.send_request(&register_request("shop", 80)).await;
+    new.send_request(&register_request("shop", 80)).await;
+    old.send_request(&deregister_request("shop", 80)).await;
+    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [80]);
+    new.send_request(&deregister_request("shop", 80)).await;
+    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [0; 0]);
     node.stop().await;
 }
 
@@ -116,12 +116,12 @@ async fn service_names_are_paginated_and_filtered_by_group() {
     let node = Node::start().await;
     let mut client = node.client().await;
     for name in ["c", "a", "d", "b"] {
-        client.send_request(&register(name, 80)).await;
+        client.send_request(&register_request(name, 80)).await;
     }
     client
         .send_request(&InstanceRequest {
             group_name: "g2".into(),
-            ..register("e", 80)
+            ..register_request("e", 80)
         })
         .await;
     let response = client.send_request(&service_list_request(2, 3)).await;
@@ -152,7 +152,7 @@ async fn service_names_are_paginated_and_filtered_by_group() {
 async fn invalid_parameters_are_rejected() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let mut wrong = vec![register("", 80), register("shop", 80), register("shop", 80)];
+    let mut wrong = vec![register_request("", 80), register_request("shop", 80), register_request("shop", 80)];
     wrong[1].kind = "dance".into();
     wrong[2].instance.weight = 10_001.0;
     wrong.push(InstanceRequest {
@@ -160,7 +160,7 @@ async fn invalid_parameters_are_rejected() {
             port: 70_000,
             ..instance_with_port(80)
         },
-        ..register("shop", 80)
+        ..register_request("shop", 80)
     });
     for request in wrong {
         let response = client.send_request(&request).await;
@@ -181,9 +181,9 @@ async fn rejections_use_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let responses = [
-        (client.send_request(&query("a b")).await, "QueryServiceResponse"),
+        (client.send_request(&query_request("a b")).await, "QueryServiceResponse"),
         (
-            client.send_request(&subscribe("a b", "c")).await,
+            client.send_request(&subscribe_request("a b", "c")).await,
             "SubscribeServiceResponse",
         ),
     ];
@@ -211,15 +211,15 @@ async fn rejections_use_typed_response() {
 async fn pushes_use_sdk_format_and_increasing_timestamps() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    let response = subscriber.send_request(&subscribe("shop", "")).await;
+    let response = subscriber.send_request(&subscribe_request("shop", "")).await;
     assert_eq!(response.type_name, "SubscribeServiceResponse");
     assert_eq!(
-        (&response.body["errorCode"], ports(&response.body)),
+        (&response.body["errorCode"], instance_ports(&response.body)),
         (&json!(0), vec![]),
         "a service that nobody knows yet"
     );
     let mut last = service_timestamp(&response.body);
-    publisher.send_request(&register("shop", 80)).await;
+    publisher.send_request(&register_request("shop", 80)).await;
     let mut push = subscriber.next_service_push().await;
     assert!(push["requestId"].take().is_string());
     assert!(service_timestamp(&push) > last);
@@ -239,7 +239,7 @@ async fn pushes_use_sdk_format_and_increasing_timestamps() {
                 "ipDeleteTimeout": 30_000, "instanceIdGenerator": "simple"}]}})
     );
     // Each additional subscription and each push has a new timestamp.
-    let again = subscriber.send_request(&subscribe("shop", "")).await;
+    let again = subscriber.send_request(&subscribe_request("shop", "")).await;
     assert!(service_timestamp(&again.body) > last);
     last = service_timestamp(&again.body);
     drop(publisher);
@@ -257,9 +257,9 @@ async fn response_fields_match_client_version() {
         ("Nacos-Hyperf-Client:v3.0", "allIPs", "allIps"),
     ] {
         let mut client = node.client_with_version(sdk, "10.1.2.3").await;
-        let responses = [query("shop"), query("")];
+        let responses = [query_request("shop"), query_request("")];
         let mut bodies = vec![
-            client.send_request(&subscribe("shop", "")).await.body,
+            client.send_request(&subscribe_request("shop", "")).await.body,
             client.next_service_push().await,
         ];
         for query in responses {
@@ -282,13 +282,13 @@ async fn response_fields_match_client_version() {
 async fn sdks_that_ignore_subscribe_response_get_push() {
     let node = Node::start().await;
     let mut publisher = node.client().await;
-    publisher.send_request(&register("shop", 80)).await;
+    publisher.send_request(&register_request("shop", 80)).await;
     for sdk in ["Nacos-Java-Client:v3.2.1", "Nacos-Rust-Client:0.8.3", "v2.10.0"] {
         let mut subscriber = node.client_with_version(sdk, "10.1.2.3").await;
         for _ in 0..2 {
-            let response = subscriber.send_request(&subscribe("shop", "")).await;
+            let response = subscriber.send_request(&subscribe_request("shop", "")).await;
             let push = subscriber.next_service_push().await;
-            assert_eq!(ports(&push), ports(&response.body));
+            assert_eq!(instance_ports(&push), instance_ports(&response.body));
         }
     }
     node.stop().await;
@@ -301,7 +301,7 @@ async fn last_change_of_burst_reaches_every_subscriber() {
     let mut subscribers = Vec::new();
     for _ in 0..10 {
         let mut subscriber = node.client().await;
-        subscriber.send_request(&subscribe("shop", "")).await;
+        subscriber.send_request(&subscribe_request("shop", "")).await;
         subscribers.push(subscriber);
     }
     let burst = async {
@@ -329,31 +329,31 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
     let mut set = batch_register_request("shop", &[80, 81]);
     set.instances[1].cluster_name = "other".into();
     publisher.send_request(&set).await;
-    let response = subscriber.send_request(&subscribe("shop", "other,more")).await;
-    assert_eq!(ports(&response.body), [81]);
+    let response = subscriber.send_request(&subscribe_request("shop", "other,more")).await;
+    assert_eq!(instance_ports(&response.body), [81]);
     set.instances[1].port = 82;
     publisher.send_request(&set).await;
     let push = subscriber.next_service_push().await;
-    assert_eq!(ports(&push), [82]);
+    assert_eq!(instance_ports(&push), [82]);
     assert_eq!(push["serviceInfo"]["clusters"], json!("other,more"));
-    let response = subscriber.send_request(&subscribe("shop", "")).await;
-    assert_eq!(ports(&response.body), [80, 82]);
+    let response = subscriber.send_request(&subscribe_request("shop", "")).await;
+    assert_eq!(instance_ports(&response.body), [80, 82]);
     set.instances[0].port = 83;
     publisher.send_request(&set).await;
-    assert_eq!(ports(&subscriber.next_service_push().await), [82, 83]);
+    assert_eq!(instance_ports(&subscriber.next_service_push().await), [82, 83]);
     let ended = proto::nacos::naming::SubscribeServiceRequest {
         subscribe: false,
-        ..subscribe("shop", "")
+        ..subscribe_request("shop", "")
     };
     let response = subscriber.send_request(&ended).await;
-    assert_eq!(ports(&response.body), [82, 83]);
+    assert_eq!(instance_ports(&response.body), [82, 83]);
     assert_eq!(response.body["errorCode"], json!(0));
     publisher
         .send_request(&batch_register_request("shop", &[84]))
         .await;
     // The next push is about another service.
-    subscriber.send_request(&subscribe("other", "")).await;
-    publisher.send_request(&register("other", 1)).await;
+    subscriber.send_request(&subscribe_request("other", "")).await;
+    publisher.send_request(&register_request("other", 1)).await;
     assert_eq!(
         subscriber.next_service_push().await["serviceInfo"]["name"],
         json!("other")
@@ -365,8 +365,8 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
 async fn stopping_node_pushes_no_empty_service() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    publisher.send_request(&register("shop", 80)).await;
-    subscriber.send_request(&subscribe("shop", "")).await;
+    publisher.send_request(&register_request("shop", 80)).await;
+    subscriber.send_request(&subscribe_request("shop", "")).await;
     let (stopped, pushed) = tokio::join!(node.stop(), subscriber.next_push());
     assert_eq!(stopped, ());
     assert!(pushed.is_none(), "the stream ends, and nothing comes before that");
@@ -376,7 +376,7 @@ async fn stopping_node_pushes_no_empty_service() {
 async fn large_service_is_pushed_completely() {
     let node = Node::start().await;
     let (mut subscriber, mut publisher) = (node.client().await, node.client().await);
-    subscriber.send_request(&subscribe("shop", "")).await;
+    subscriber.send_request(&subscribe_request("shop", "")).await;
     let ports: Vec<i32> = (1..=3_000).collect();
     publisher
         .send_request(&batch_register_request("shop", &ports))
@@ -397,7 +397,7 @@ async fn persistent_instance_survives_client_disconnect() {
         instance: instance_with_port(80),
         ..PersistentInstanceRequest::default()
     };
-    reader.send_request(&subscribe("shop", "")).await;
+    reader.send_request(&subscribe_request("shop", "")).await;
     let response = client.send_request(&persistent("registerInstance")).await;
     assert_eq!(response.type_name, "InstanceResponse");
     assert_eq!(
@@ -406,7 +406,7 @@ async fn persistent_instance_survives_client_disconnect() {
     );
     let push = reader.wait_for_ports(&[80]).await;
     assert_eq!(push["serviceInfo"]["hosts"][0]["ephemeral"], json!(false));
-    let rejected = reader.send_request(&register("shop", 81)).await;
+    let rejected = reader.send_request(&register_request("shop", 81)).await;
     assert_eq!(
         rejected.body["errorCode"],
         json!(400),
@@ -414,7 +414,7 @@ async fn persistent_instance_survives_client_disconnect() {
         rejected.body
     );
     drop(client);
-    assert_eq!(ports(&reader.send_request(&query("shop")).await.body), [80]);
+    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [80]);
     reader.send_request(&persistent("deregisterInstance")).await;
     reader.wait_for_ports(&[]).await;
     node.stop().await;
@@ -425,7 +425,7 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
     let node = Node::start().await;
     let (mut watcher, mut publisher) = (node.client().await, node.client().await);
     for name in ["shop-a", "shop-b", "bank"] {
-        publisher.send_request(&register(name, 80)).await;
+        publisher.send_request(&register_request(name, 80)).await;
     }
     let watch = NamingFuzzyWatchRequest {
         group_key_pattern: "public>>g>>shop*".into(),
@@ -465,14 +465,14 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
             "syncType": "FUZZY_WATCH_RESOURCE_CHANGED",
             "serviceKey": format!("public@@g@@{name}"), "changedType": kind})
     };
-    publisher.send_request(&register("shop-c", 80)).await;
+    publisher.send_request(&register_request("shop-c", 80)).await;
     let kind = told(changed("shop-c", "ADD_SERVICE")).await;
     assert_eq!(kind, "NamingFuzzyWatchChangeNotifyRequest");
-    publisher.send_request(&register("bank-b", 80)).await;
+    publisher.send_request(&register_request("bank-b", 80)).await;
     publisher
         .send_request(&batch_register_request("shop-c", &[80, 81]))
         .await;
-    publisher.send_request(&deregister("shop-a", 80)).await;
+    publisher.send_request(&deregister_request("shop-a", 80)).await;
     told(changed("shop-a", "DELETE_SERVICE")).await;
     let cancel = NamingFuzzyWatchRequest {
         group_key_pattern: "public>>g>>shop*".into(),
@@ -480,9 +480,9 @@ async fn service_fuzzy_watch_syncs_then_pushes_changes() {
         ..NamingFuzzyWatchRequest::default()
     };
     assert_eq!(watcher.send_request(&cancel).await.body["resultCode"], json!(200));
-    publisher.send_request(&register("shop-d", 80)).await;
-    watcher.send_request(&subscribe("shop-d", "")).await;
-    publisher.send_request(&register("shop-d", 81)).await;
+    publisher.send_request(&register_request("shop-d", 80)).await;
+    watcher.send_request(&subscribe_request("shop-d", "")).await;
+    publisher.send_request(&register_request("shop-d", 81)).await;
     assert_eq!(watcher.expect_push().await.type_name(), "NotifySubscriberRequest");
     node.stop().await;
 }
@@ -498,13 +498,13 @@ async fn slow_reader_gets_large_list_only_once() {
     publisher
         .send_request(&batch_register_request("shop", &all[1..]))
         .await;
-    slow.send_request(&subscribe("shop", "")).await;
+    slow.send_request(&subscribe_request("shop", "")).await;
     publisher
         .send_request(&batch_register_request("shop", &all))
         .await;
     // The client stays unresponsive for longer than the server waits for an acknowledgement.
     tokio::time::sleep(READ_STALL).await;
-    assert_eq!(ports(&slow.next_service_push().await).len(), all.len());
+    assert_eq!(instance_ports(&slow.next_service_push().await).len(), all.len());
     let again = tokio::time::timeout(READ_STALL / 4, slow.next_service_push()).await;
     assert!(again.is_err(), "the same list came again");
     node.stop().await;

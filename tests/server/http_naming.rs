@@ -30,14 +30,14 @@ async fn send(
         .await
 }
 
-async fn hosts(server: &TestServer, query: &str) -> Vec<Value> {
+async fn listed_hosts(server: &TestServer, query: &str) -> Vec<Value> {
     let response = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
     assert_eq!(response.status, 200, "{response:?}");
     let list: Value = serde_json::from_str(&response.body).expect("JSON");
     list["hosts"].as_array().expect("hosts").clone()
 }
 
-fn ports(hosts: &[Value]) -> Vec<u64> {
+fn instance_ports(hosts: &[Value]) -> Vec<u64> {
     hosts.iter().filter_map(|host| host["port"].as_u64()).collect()
 }
 
@@ -52,7 +52,7 @@ async fn instance_registers_heartbeats_and_deregisters() {
     let metadata = "metadata=%7B%22v%22%3A%221%22%7D&weight=2.5&clusterName=c1";
     let registered = server.post(INSTANCE_PATH, &format!("{place}&{metadata}")).await;
     assert_eq!((registered.status, registered.body.as_str()), (200, "ok"));
-    let all = hosts(&server, "serviceName=DEFAULT_GROUP@@s").await;
+    let all = listed_hosts(&server, "serviceName=DEFAULT_GROUP@@s").await;
     assert_eq!(all.len(), 1);
     assert_eq!(all[0]["instanceId"], "10.0.0.1#80#c1#DEFAULT_GROUP@@s");
     assert_eq!(
@@ -61,9 +61,9 @@ async fn instance_registers_heartbeats_and_deregisters() {
     );
     let beat = send(&server, "PUT", &format!("{light}&clusterName=c1"), "").await;
     assert!(beat.body.contains("10200"), "{beat:?}");
-    assert!(hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
-    assert_eq!(hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
-    assert!(hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
+    assert_eq!(listed_hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
+    assert!(listed_hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}&cluster=c1")).await;
     assert_eq!(detail.status, 200);
     assert!(
@@ -78,7 +78,7 @@ async fn instance_registers_heartbeats_and_deregisters() {
     )
     .await;
     assert_eq!(gone.body, "ok");
-    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s").await.is_empty());
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}")).await;
     assert_eq!(detail.status, 404);
     server.close().await;
@@ -102,14 +102,14 @@ async fn heartbeats_may_omit_cluster() {
     assert_eq!(beat(place).await, 10_200);
     assert_eq!(beat(&format!("{place}&clusterName=c2")).await, 10_200);
     assert_eq!(beat(full).await, 10_200);
-    let all = hosts(&server, "serviceName=s").await;
+    let all = listed_hosts(&server, "serviceName=s").await;
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
     let gone = send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
     assert_eq!(gone.body, "ok");
     // Simulate a heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
     assert_eq!(beat(place).await, 20_404);
-    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s").await.is_empty());
     server.close().await;
 }
 
@@ -124,7 +124,7 @@ async fn operators_set_health_of_unchecked_instances() {
         let reported = format!("/nacos/v1/ns/health/instance?{place}&healthy={healthy}");
         assert_eq!(send(&server, "PUT", &reported, "").await.body, "ok");
         assert_eq!(
-            hosts(&server, "serviceName=s").await[0]["healthy"],
+            listed_hosts(&server, "serviceName=s").await[0]["healthy"],
             json!(healthy)
         );
     }
@@ -184,7 +184,7 @@ async fn heartbeat_registers_unknown_instance() {
         assert!(response.body.contains("10200"), "{response:?}");
     }
     assert_eq!(
-        ports(&hosts(&server, "serviceName=s&groupName=g").await),
+        instance_ports(&listed_hosts(&server, "serviceName=s&groupName=g").await),
         [80, 81]
     );
     let statuses = server
@@ -206,9 +206,9 @@ async fn disabled_instances_are_hidden_from_clients() {
         let form = format!("serviceName=s&ip=a&{form}");
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     }
-    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [3, 4]);
+    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [3, 4]);
     assert_eq!(
-        ports(&hosts(&server, "serviceName=s&healthyOnly=true").await),
+        instance_ports(&listed_hosts(&server, "serviceName=s&healthyOnly=true").await),
         [4]
     );
     server.close().await;
@@ -219,7 +219,7 @@ async fn disabled_instances_are_hidden_from_clients() {
 async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
     let server = start_server().await;
     let clusters = async |service: &str| {
-        let hosts = hosts(&server, &format!("serviceName={service}")).await;
+        let hosts = listed_hosts(&server, &format!("serviceName={service}")).await;
         let names = hosts.iter().map(|host| host["clusterName"].as_str());
         names
             .map(|name| name.expect("a name").to_owned())
@@ -316,7 +316,7 @@ async fn v1_sdks_are_notified_over_udp() {
     );
     let (outer, inner, from) = receive_datagram(&socket).await;
     assert_eq!(inner["name"], "DEFAULT_GROUP@@s");
-    assert_eq!(ports(inner["hosts"].as_array().expect("hosts")), [1]);
+    assert_eq!(instance_ports(inner["hosts"].as_array().expect("hosts")), [1]);
     assert!(inner["lastRefTime"].as_u64() > first["lastRefTime"].as_u64());
     let ack = json!({"type": "push-ack", "lastRefTime": outer["lastRefTime"].to_string(), "data": ""});
     socket
@@ -399,7 +399,7 @@ async fn switches_take_effect() {
     turn("defaultInstanceEphemeral", "false").await;
     let response = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
     assert_eq!(response.body, "ok");
-    assert_eq!(hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
+    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
     server.close().await;
 }
 
@@ -425,7 +425,7 @@ async fn single_node_lists_same_instances_after_restart() {
         server.get(&list).await.status != 503
     })
     .await;
-    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [80, 80]);
+    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [80, 80]);
     let unknown = server
         .get(&format!("{INSTANCE_PATH}/list?serviceName=unknown"))
         .await;
@@ -479,7 +479,7 @@ async fn instance_ids_use_requested_generator() {
     let snowflake = "&metadata=preserved.instance.id.generator=snowflake";
     let id = async |form: String| {
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
-        let listed = hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
+        let listed = listed_hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
         let place = "serviceName=s&ip=10.0.0.1&port=80";
         let detail: Value =
             serde_json::from_str(&server.get(&format!("{INSTANCE_PATH}?{place}")).await.body).expect("JSON");
@@ -522,8 +522,8 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
             "a client would register: {response:?}"
         );
     }
-    assert_eq!(hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
-    assert_eq!(hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
+    assert_eq!(listed_hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
+    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
     let empty = server.post(INSTANCE_PATH, "serviceName=g@@&ip=a&port=1").await;
     assert_eq!(empty.status, 400, "{empty:?}");
     // Numbers may be given as strings.

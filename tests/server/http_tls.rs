@@ -20,14 +20,14 @@ use support::certificates::{CertificateAuthority, CertificateFiles, CertificateS
 use support::test_server::TestServer;
 use support::wait::{wait_until, with_timeout};
 
-fn fixture(name: &str) -> PathBuf {
+fn fixture_path(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
         .iter()
         .collect()
 }
 
 fn certificate(name: &str) -> CertificateDer<'static> {
-    CertificateDer::from_pem_file(fixture(&format!("{name}.cert.pem"))).expect("a certificate")
+    CertificateDer::from_pem_file(fixture_path(&format!("{name}.cert.pem"))).expect("a certificate")
 }
 
 /// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
@@ -56,7 +56,7 @@ async fn connect(
     let config = match own {
         None => config.with_no_client_auth(),
         Some(name) => {
-            let key = PrivateKeyDer::from_pem_file(fixture(&format!("{name}.key.pem"))).expect("a key");
+            let key = PrivateKeyDer::from_pem_file(fixture_path(&format!("{name}.key.pem"))).expect("a key");
             let with_own = config.with_client_auth_cert(vec![certificate(name)], key);
             with_own.expect("a certificate and its key")
         }
@@ -67,7 +67,7 @@ async fn connect(
 }
 
 async fn start_server(more: &[(&str, &str)]) -> TestServer {
-    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture(name).display().to_string());
+    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture_path(name).display().to_string());
     let files = [
         ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
         ("RNACOS_GRPC_TLS_KEY_FILE", key.as_str()),
@@ -92,7 +92,7 @@ async fn one_port_serves_tls_and_plaintext() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_is_required_if_configured() {
-    let authorities = fixture("second.cert.pem").display().to_string();
+    let authorities = fixture_path("second.cert.pem").display().to_string();
     let server = start_server(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
     assert_eq!(
         send_tls_request(&server, Some("second"))
@@ -141,7 +141,7 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
     let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew_for_hosts("server", &["localhost", "rnacos"], CertificateSpec::default());
     let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
-    let authorities = fixture("second.cert.pem").display().to_string();
+    let authorities = fixture_path("second.cert.pem").display().to_string();
     let [certificate, key] = files.settings();
     let test_server = TestServer::start(&[
         (certificate.0, &certificate.1),
@@ -295,7 +295,7 @@ fn invalid_tls_files_are_explained() {
         ("first.cert.pem", "missing.pem", "No such file"),
     ] {
         let error =
-            CertificateKeyPair::read(&fixture(certificate), &fixture(key)).expect_err("unusable files");
+            CertificateKeyPair::read(&fixture_path(certificate), &fixture_path(key)).expect_err("unusable files");
         let error = error.to_string();
         assert!(
             error.contains(expected) && error.contains("tests/fixtures/tls/"),

@@ -59,9 +59,9 @@ fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_imports_from_another_registry() {
     let (source, server) = (accounts::server_with_auth().await, start_target_server().await);
-    let admin = accounts::token(&source, "nacos").await;
+    let admin = accounts::access_token_for(&source, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=Development";
-    let created = accounts::post(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    let created = accounts::post_with_token(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
     assert_eq!(created.body, "true");
     let shop = "dataId=shop.yaml&group=g";
     for (place, text) in [

@@ -55,7 +55,7 @@ impl CompressionClient {
             .expect("it is sent");
         let pushes = MessageReader::from_response(response).await;
         wait_until("it is registered", async || {
-            client.health_check().await.codes() == (200, 0)
+            client.health_check().await.result_and_error_code() == (200, 0)
         })
         .await;
         CompressionClient {

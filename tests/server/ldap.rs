@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, admin_token, login_form, post, token};
+use support::accounts::{PASSWORD, admin_token, login_form, post_with_token, access_token_for};
 use support::grpc_node::Client;
 use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
 use support::test_server::{HttpResponse, TestServer};
@@ -86,13 +86,13 @@ async fn list_users(server: &TestServer, admin: &str) -> Vec<Value> {
 async fn ldap_groups_map_to_roles_with_local_permissions() {
     let directory = MockDirectory::start_with_entries(&[ldap_account("Ann", "one", "shop")]).await;
     let test_server = start_ldap_auth_server(&directory).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     // No user has the role yet; it is only named in the settings.
     let grant = "role=shop&resource=public:*:*&action=r";
-    let granted = post(&test_server, "/nacos/v1/auth/permissions", grant, &admin).await;
+    let granted = post_with_token(&test_server, "/nacos/v1/auth/permissions", grant, &admin).await;
     assert_eq!(granted.status, 200, "{granted:?}");
     let unknown = "role=other&resource=public:*:*&action=r";
-    let rejected = post(&test_server, "/nacos/v1/auth/permissions", unknown, &admin).await;
+    let rejected = post_with_token(&test_server, "/nacos/v1/auth/permissions", unknown, &admin).await;
     assert!(rejected.body.contains("role other not found!"), "{rejected:?}");
 
     let first = login_token(&test_server, "ann", "one").await;
@@ -101,7 +101,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
         404,
         "she may read"
     );
-    let written = post(
+    let written = post_with_token(
         &test_server,
         "/nacos/v1/cs/configs",
         "dataId=a&group=g&content=1",
@@ -129,7 +129,7 @@ async fn ldap_groups_map_to_roles_with_local_permissions() {
     // On the next login, the roles are updated from the user's current groups.
     directory.modify_entries(|entries| entries[1] = ldap_account("Ann", "two", "ops"));
     let second = login_token(&test_server, "ANN", "two").await;
-    let written = post(
+    let written = post_with_token(
         &test_server,
         "/nacos/v1/cs/configs",
         "dataId=a&group=g&content=1",
@@ -184,10 +184,10 @@ async fn local_user_is_authenticated_only_locally() {
     ];
     let directory = MockDirectory::start_with_entries(&entries).await;
     let test_server = start_ldap_auth_server(&directory).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let asked = directory.request_counts();
     assert_eq!(log_in(&test_server, "nacos", "theirs").await.status, 403);
-    let created = post(&test_server, "/nacos/v1/auth/users", &login_form("Ann"), &admin).await;
+    let created = post_with_token(&test_server, "/nacos/v1/auth/users", &login_form("Ann"), &admin).await;
     assert_eq!(created.status, 200);
     assert_eq!(log_in(&test_server, "Ann", "theirs").await.status, 403);
     assert_eq!(
@@ -242,7 +242,7 @@ async fn local_user_is_authenticated_only_locally() {
 async fn unknown_and_locked_users_are_rejected() {
     let directory = MockDirectory::start_with_entries(&[ldap_account("ann", "one", "ops")]).await;
     let test_server = start_ldap_auth_server(&directory).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     for (user, password) in [("ann", "wrong"), ("eve", "one"), ("*", "one"), ("ann", "%20")] {
         assert_eq!(log_in(&test_server, user, password).await.status, 403, "{user}");
     }
@@ -305,7 +305,7 @@ async fn ldap_outage_does_not_lock_out_users() {
         let response = log_in(&test_server, "bob", "two").await;
         assert_eq!(response.status, 503, "it is no wrong password: {response:?}");
     }
-    token(&test_server, "nacos").await;
+    access_token_for(&test_server, "nacos").await;
     test_server.close().await;
 }
 

@@ -4,7 +4,7 @@
 mod helpers;
 
 use self::helpers::{
-    CONFIGS_PATH, LISTENER_PATH, Link, Node, listening_entry, namespaced_listening_entry, poll_form,
+    CONFIGS_PATH, LISTENER_PATH, PartitionProxy, Node, listening_entry, namespaced_listening_entry, poll_form,
 };
 use support::wait::wait_until;
 
@@ -285,7 +285,7 @@ async fn lagging_follower_does_not_report_stale_content_as_change() {
     let first = Node::start(&[]).await;
     let member = first.server.grpc_address().to_string();
     let second = Node::start(&[("RNACOS_RAFT_NODE_ID", "2"), ("RNACOS_RAFT_JOIN_ADDR", &member)]).await;
-    let link = Link::new().await;
+    let link = PartitionProxy::new().await;
     let third = Node::start(&[
         ("RNACOS_RAFT_NODE_ID", "3"),
         ("RNACOS_RAFT_JOIN_ADDR", &member),

@@ -36,7 +36,7 @@ async fn propose(server: &Server, command: Command) -> Outcome {
     proposed.expect("applied")
 }
 
-fn service() -> ServiceKey {
+fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "DEFAULT_GROUP", "p")
 }
 
@@ -46,7 +46,7 @@ fn endpoint_with_port(port: u16) -> Endpoint {
 
 fn put_instance_command(port: u16, healthy: bool) -> Command {
     Command::Naming(NamingCommand::InstancePut {
-        service: service(),
+        service: service_key(),
         endpoint: endpoint_with_port(port),
         persistent: StoredInstance {
             instance: Arc::new(Instance::default()),
@@ -120,7 +120,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         metadata: Default::default(),
     };
     let unchecked = Command::Naming(NamingCommand::ClusterPut {
-        service: service(),
+        service: service_key(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
         settings: set.clone(),
         ephemeral: false,
@@ -138,7 +138,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         Outcome::NamingDone
     );
     let patch = Command::Naming(NamingCommand::OverridePut {
-        service: service(),
+        service: service_key(),
         endpoints: vec![endpoint_with_port(alive_port)],
         patch: OverridePatch {
             weight: Some(3.0),
@@ -157,7 +157,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     assert_eq!(listed_instances(server.http_address()).await, Some(registered));
     // Enable health checks for the instances.
     let checked = Command::Naming(NamingCommand::ClusterPut {
-        service: service(),
+        service: service_key(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
         settings: ClusterMetadata {
             checker: "{\"type\":\"TCP\"}".into(),

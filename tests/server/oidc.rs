@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, admin_token, create_user, login_form, post, token};
+use support::accounts::{PASSWORD, admin_token, create_user, login_form, post_with_token, access_token_for};
 use support::grpc_node::Client;
 use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::{HttpResponse, TestServer};
@@ -63,12 +63,12 @@ impl Browser {
     /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
     async fn log_in(&mut self, server: &TestServer, provider: &MockProvider) -> String {
         let away = self.get(server, OIDC_LOGIN_PATH).await;
-        let given = provider.log_in(location(&away));
+        let given = provider.log_in(location_header(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
         let back = self.get(server, &format!("/v3/auth/oidc/callback?{query}")).await;
-        location(&back)
+        location_header(&back)
             .strip_prefix("../../../#")
             .expect("the console")
             .to_owned()
@@ -87,7 +87,7 @@ fn response_cookies(response: &HttpResponse) -> Vec<&str> {
         .collect()
 }
 
-fn location(response: &HttpResponse) -> &str {
+fn location_header(response: &HttpResponse) -> &str {
     assert_eq!(response.status, 302, "{response:?}");
     response.header("location").expect("an address")
 }
@@ -126,7 +126,7 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
     // A login that starts at another address is first redirected to the address that is registered with the provider.
     let response = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
     assert_eq!(
-        location(&response),
+        location_header(&response),
         "http://nacos.example.com/v3/auth/oidc/login?here=1&page=%2Fconfigs"
     );
     let away = test_server.get(&format!("{OIDC_LOGIN_PATH}&page=/configs")).await;
@@ -149,14 +149,14 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
         let away = browser
             .get(&test_server, &format!("{OIDC_LOGIN_PATH}&page={foreign}"))
             .await;
-        let given = provider.log_in(location(&away));
+        let given = provider.log_in(location_header(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
         let back = browser
             .get(&test_server, &format!("/nacos/v3/auth/oidc/callback?{query}"))
             .await;
-        assert_eq!(location(&back), "../../../#/", "{foreign}");
+        assert_eq!(location_header(&back), "../../../#/", "{foreign}");
         let session = response_cookies(&back);
         assert!(
             session[0].ends_with("HttpOnly; SameSite=Strict") && session[1].contains("Max-Age=0"),
@@ -172,7 +172,7 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
     let test_server = start_oidc_auth_server(&provider, &secure).await;
     let response = test_server.get("/v3/auth/oidc/login").await;
     assert_eq!(
-        location(&response),
+        location_header(&response),
         "https://nacos.example.com/nacos/v3/auth/oidc/login?here=1&page=%2F"
     );
     assert!(response_cookies(&test_server.get(OIDC_LOGIN_PATH).await)[0].ends_with("; Secure"));
@@ -183,7 +183,7 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
 async fn groups_determine_permissions_at_each_login() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let mut ann = Browser::default();
     assert_eq!(ann.log_in(&test_server, &provider).await, "/");
     let session = ann.session(&test_server).await;
@@ -243,8 +243,8 @@ async fn groups_determine_permissions_at_each_login() {
 async fn external_account_cannot_take_existing_user_name() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
-    post(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
+    let admin = access_token_for(&test_server, "nacos").await;
+    post_with_token(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
     let mut browser = Browser::default();
     for name in ["NACOS", "bob", "client shop-ci", "token ci"] {
         provider.set_claims(json!({"preferred_username": name, "groups": ["ops"]}));
@@ -272,7 +272,7 @@ async fn sessions_survive_unresponsive_provider() {
     let mut ann = Browser::default();
     ann.log_in(&test_server, &provider).await;
     let away = Browser::default().get(&test_server, OIDC_LOGIN_PATH).await;
-    let given = provider.log_in(location(&away));
+    let given = provider.log_in(location_header(&away));
     provider.stop().await;
     let mut late = Browser::default();
     for cookie in response_cookies(&away) {
@@ -288,9 +288,9 @@ async fn sessions_survive_unresponsive_provider() {
     let back = late
         .get(&test_server, &format!("/v3/auth/oidc/callback?{query}"))
         .await;
-    assert_eq!(location(&back), "../../../#/?login=silent");
+    assert_eq!(location_header(&back), "../../../#/?login=silent");
     assert_eq!(ann.session(&test_server).await["user"], "ann");
-    token(&test_server, "nacos").await;
+    access_token_for(&test_server, "nacos").await;
     test_server.close().await;
 }
 
@@ -320,10 +320,10 @@ async fn first_administrator_cannot_come_from_provider() {
 async fn applications_authenticate_with_provider_tokens() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
+        post_with_token(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
@@ -335,7 +335,7 @@ async fn applications_authenticate_with_provider_tokens() {
             ))
             .await
     };
-    let ci = provider.token(json!({"aud": "api", "client_id": "shop-ci"}));
+    let ci = provider.issue_access_token(json!({"aud": "api", "client_id": "shop-ci"}));
     let written = ask("POST", &format!("{CONFIG_PATH}&content=1"), &ci).await;
     assert_eq!((written.status, &*written.body), (200, "true"), "{written:?}");
     assert_eq!(ask("GET", CONFIG_PATH, &ci).await.body, "1");
@@ -373,7 +373,7 @@ async fn applications_authenticate_with_provider_tokens() {
         json!({"aud": "api", "client_id": "nobody"}),
         json!({"aud": "api", "client_id": "shop-ci", "nonce": "1"}),
     ]
-    .map(|claims| provider.token(claims));
+    .map(|claims| provider.issue_access_token(claims));
     for token in [&other, &nobody, &person] {
         assert_eq!(ask("GET", CONFIG_PATH, token).await.status, 403);
         let rejected = client
@@ -388,17 +388,17 @@ async fn applications_authenticate_with_provider_tokens() {
 async fn user_gets_group_roles_not_client_roles() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
+        post_with_token(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
     );
     let publish = async |groups: Value| {
         let claims = json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "sid": "s", "preferred_username": "bob", "groups": groups});
-        post(&test_server, CONFIG_PATH, "content=1", &provider.token(claims))
+        post_with_token(&test_server, CONFIG_PATH, "content=1", &provider.issue_access_token(claims))
             .await
             .status
     };
@@ -430,7 +430,7 @@ async fn user_gets_group_roles_not_client_roles() {
 async fn sso_only_mode_limits_passwords_to_applications() {
     let provider = MockProvider::start().await;
     let test_server = start_oidc_auth_server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
-    let admin = token(&test_server, "nacos").await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let shop = create_user(&test_server, &admin, "shop", "*:*:*", "rw").await;
     assert_eq!(
         test_server

@@ -14,7 +14,7 @@ use tempfile::TempDir;
 const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
 
 /// A node that is not running.
-struct Node {
+struct StoppedNode {
     id: &'static str,
     dir: Arc<TempDir>,
     /// HTTP port and gRPC port, which stay the same across restarts.
@@ -22,20 +22,20 @@ struct Node {
     join: Option<String>,
 }
 
-impl Node {
-    fn first() -> Node {
-        Node::new("1", None)
+impl StoppedNode {
+    fn bootstrap_node() -> StoppedNode {
+        StoppedNode::new("1", None)
     }
 
     /// A node that joins the cluster of another one.
-    fn joining(id: &'static str, member: &TestServer) -> Node {
-        Node::new(id, Some(member.grpc_address().to_string()))
+    fn joining_node(id: &'static str, member: &TestServer) -> StoppedNode {
+        StoppedNode::new(id, Some(member.grpc_address().to_string()))
     }
 
-    fn new(id: &'static str, join: Option<String>) -> Node {
+    fn new(id: &'static str, join: Option<String>) -> StoppedNode {
         let dir = Arc::new(tempfile::tempdir().expect("a directory"));
         let ports = [ports::free(), ports::free()].map(|port| port.to_string());
-        Node { id, dir, ports, join }
+        StoppedNode { id, dir, ports, join }
     }
 
     /// Starts the node. It can be started again after it was closed.
@@ -105,11 +105,11 @@ async fn member_status_contains(server: &TestServer, text: &str) -> bool {
 async fn nodes_requiring_tls_form_cluster() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
-    let one = Node::first()
+    let one = StoppedNode::bootstrap_node()
         .start(&tls_settings(&files, "require"))
         .await
         .expect("a node");
-    let other = Node::joining("2", &one)
+    let other = StoppedNode::joining_node("2", &one)
         .start(&tls_settings(&files, "require"))
         .await;
     let other = other.expect("it joins");
@@ -122,21 +122,21 @@ async fn nodes_requiring_tls_form_cluster() {
 async fn certificates_are_rolled_out_node_by_node() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
-    let without = Node::first().start(&[TOKEN]).await.expect("a node");
-    let rejection = Node::joining("2", &without)
+    let without = StoppedNode::bootstrap_node().start(&[TOKEN]).await.expect("a node");
+    let rejection = StoppedNode::joining_node("2", &without)
         .start(&tls_settings(&files, "require"))
         .await
         .err();
     let rejection = rejection.expect("it joins nobody in clear text");
     assert!(rejection.contains("does not accept TLS"), "{rejection}");
-    let with = Node::joining("2", &without)
+    let with = StoppedNode::joining_node("2", &without)
         .start(&tls_settings(&files, "prefer"))
         .await;
     let with = with.expect("it joins");
     assert_replicates(&without, &with, "1").await;
     wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
     let none = [TOKEN, ("RNACOS_PEER_TLS", "require")];
-    let none = Node::joining("3", &without).start(&none).await.err();
+    let none = StoppedNode::joining_node("3", &without).start(&none).await.err();
     assert!(none.expect("an error").contains("RNACOS_GRPC_TLS_CERT_FILE"));
     with.close().await;
     without.close().await;
@@ -172,8 +172,8 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             let files = files.settings();
             let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
-            let one = Node::first().start(&settings).await.expect("a node");
-            let other = Node::joining("2", &one).start(&settings).await;
+            let one = StoppedNode::bootstrap_node().start(&settings).await.expect("a node");
+            let other = StoppedNode::joining_node("2", &one).start(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error}"));
             assert_replicates(&one, &other, "1").await;
             wait_for_metric(&other, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
@@ -189,9 +189,9 @@ async fn failed_renewal_does_not_partition_cluster() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     let names = files.settings();
     let settings = tls_settings(&names, "require");
-    let first = Node::first();
+    let first = StoppedNode::bootstrap_node();
     let one = first.start(&settings).await.expect("a node");
-    let second = Node::joining("2", &one);
+    let second = StoppedNode::joining_node("2", &one);
     let other = second.start(&settings).await.expect("it joins");
     assert_replicates(&one, &other, "1").await;
 
@@ -221,7 +221,7 @@ async fn first_start_requires_valid_tls_files() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     files.write_mismatched_certificate();
     let names = files.settings();
-    let error = Node::first()
+    let error = StoppedNode::bootstrap_node()
         .start(&tls_settings(&names, "off"))
         .await
         .err()
@@ -242,9 +242,9 @@ async fn cluster_token_is_rotated_node_by_node() {
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ]
     };
-    let first = Node::first();
+    let first = StoppedNode::bootstrap_node();
     let mut one = first.start(&token(old)).await.expect("a node");
-    let second = Node::joining("2", &one);
+    let second = StoppedNode::joining_node("2", &one);
     let mut other = second.start(&token(old)).await.expect("it joins");
     assert_replicates(&one, &other, "0").await;
     let steps = [

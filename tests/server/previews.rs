@@ -162,14 +162,14 @@ async fn connect_application(server: &TestServer, ip: &str, offered: &str, calle
         instance,
         ..InstanceRequest::default()
     };
-    assert_eq!(client.call(&register).await.codes(), (200, 0));
+    assert_eq!(client.call(&register).await.result_and_error_code(), (200, 0));
     let subscribe = SubscribeServiceRequest {
         group_name: "g".into(),
         service_name: called.to_owned().into(),
         subscribe: true,
         ..SubscribeServiceRequest::default()
     };
-    assert_eq!(client.call(&subscribe).await.codes(), (200, 0));
+    assert_eq!(client.call(&subscribe).await.result_and_error_code(), (200, 0));
     (client, stream)
 }
 
@@ -239,13 +239,13 @@ async fn unreadable_config_is_not_reported_missing() {
         ("public", "one"),
     ] {
         let form = format!("namespaceId={namespace}&groupName=g&dataId={data_id}&content=1");
-        let response = accounts::post(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
+        let response = accounts::post_with_token(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
         assert_eq!(response.status, 200, "{}", response.body);
     }
     let ann = accounts::create_user(&server, &admin, "ann", "public:*:*", "r").await;
     let form = "role=of-ann&resource=prod:g:config/open&action=r";
     assert_eq!(
-        accounts::post(&server, "/nacos/v3/auth/permission", form, &admin)
+        accounts::post_with_token(&server, "/nacos/v3/auth/permission", form, &admin)
             .await
             .status,
         200
@@ -481,7 +481,7 @@ async fn service_that_lost_all_instances_is_listed_until_dismissed() {
         config_listen_contexts: vec![listened],
         ..ConfigBatchListenRequest::default()
     };
-    assert_eq!(reader.call(&listen).await.codes(), (200, 0));
+    assert_eq!(reader.call(&listen).await.result_and_error_code(), (200, 0));
     drop((reader, stream));
     let lost = async || {
         let found = get_when_ready(&server, "/nacos/v3/console/rnacos/services").await;

@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
-use support::accounts::{create_user, token};
+use support::accounts::{create_user, access_token_for};
 use support::mock_ldap::MockDirectory;
 use support::test_server::TestServer;
 
@@ -65,8 +65,8 @@ impl Client<'_> {
     }
 }
 
-async fn administrator(server: &TestServer) -> Client<'_> {
-    Client(server, token(server, "nacos").await)
+async fn admin_client(server: &TestServer) -> Client<'_> {
+    Client(server, access_token_for(server, "nacos").await)
 }
 
 fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
@@ -80,7 +80,7 @@ fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
 async fn setting_approval_rule_reports_its_effects() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let missing = admin
         .send_request(
             "PUT",
@@ -128,7 +128,7 @@ async fn setting_approval_rule_reports_its_effects() {
 async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let reader = Client(
         &server,
         create_user(&server, &admin.1, "rita", "public:*:*", "r").await,
@@ -175,7 +175,7 @@ async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
 async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let off = admin.propose("sale: off", Some(3_500)).await.expect("a time");
     let on = admin
         .propose("sale: on", Some(2_000))
@@ -189,7 +189,7 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
     server.close().await;
 
     let server = server_with_settings(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     admin.propose("sale: on", Some(600_000)).await.expect("a time");
     assert_rejection_contains(
         admin.propose("sale: off", Some(900_000)).await,
@@ -203,7 +203,7 @@ async fn approval_is_invalidated_only_if_account_is_deleted() {
     let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
     let directory = MockDirectory::start_with_entries(&people).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let mut approvers = Vec::new();
     for name in ["ann", "bob", "cat"] {
         approvers.push(Client(&server, login_token(&server, name, "right").await));

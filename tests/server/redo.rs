@@ -66,7 +66,7 @@ fn instance_request(kind: &'static str, service: &'static str) -> InstanceReques
     }
 }
 
-async fn is_listed(server: &TestServer, service: &str) -> bool {
+async fn is_instance_listed(server: &TestServer, service: &str) -> bool {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
@@ -138,9 +138,9 @@ async fn deregistration_and_disconnect_cancel_rejected_registration() {
         .await;
     stop_rejecting(&server).await;
     wait_until("the last one is listed", async || {
-        is_listed(&server, "wanted").await
+        is_instance_listed(&server, "wanted").await
     })
     .await;
-    assert!(!is_listed(&server, "deregistered").await && !is_listed(&server, "disconnected").await);
+    assert!(!is_instance_listed(&server, "deregistered").await && !is_instance_listed(&server, "disconnected").await);
     server.close().await;
 }

@@ -1,12 +1,12 @@
 //! The list of rejected clients shows which clients are rejected, and why.
 
 use serde_json::Value;
-use support::accounts::{create_user, server_with_auth, token};
+use support::accounts::{create_user, server_with_auth, access_token_for};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_user_is_listed_by_name() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let job = create_user(&server, &admin, "job", "dev:*:*", "r").await;
     let read = format!("/nacos/v1/cs/configs?dataId=a&group=g&accessToken={job}");
     assert!(server.get(&read).await.body.contains("authorization failed"));

@@ -7,7 +7,7 @@ mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
-use support::accounts::{create_user, post, server_with_auth, token};
+use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
 use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.
@@ -19,7 +19,7 @@ struct ReleaseFixture {
 impl ReleaseFixture {
     async fn open() -> ReleaseFixture {
         let server = server_with_auth().await;
-        let admin = token(&server, "nacos").await;
+        let admin = access_token_for(&server, "nacos").await;
         let site = ReleaseFixture { server, admin };
         for id in ["test", "prod"] {
             let form = format!("namespaceId={id}&namespaceName={id}");
@@ -33,9 +33,9 @@ impl ReleaseFixture {
         create_user(&self.server, &self.admin, name, resource, action).await
     }
 
-    async fn allow_emergencies(&self, name: &str) {
+    async fn grant_emergency_role(&self, name: &str) {
         let form = format!("role=ROLE_EMERGENCY&username={name}");
-        let response = post(&self.server, "/nacos/v1/auth/roles", &form, &self.admin).await;
+        let response = post_with_token(&self.server, "/nacos/v1/auth/roles", &form, &self.admin).await;
         assert_eq!(response.status, 200);
     }
 
@@ -98,7 +98,7 @@ fn encode_form(fields: &[(&str, &str)]) -> String {
 
 /// Returns the request target that publishes a prompt, or a version of an MCP server or an agent with `template` as its
 /// address. All are named `pay`.
-fn ai_target(kind: &str, namespace: &str, version: &str, template: &str) -> String {
+fn ai_publish_path(kind: &str, namespace: &str, version: &str, template: &str) -> String {
     let server = json!({"name": "pay", "protocol": "mcp-sse", "versionDetail": {"version": version, "is_latest": true}});
     let endpoint = json!({"type": "DIRECT", "data": {"address": template, "port": 80}});
     let card = json!({"name": "pay", "version": version, "protocolVersion": "0.3.0", "preferredTransport": "JSONRPC", "url": format!("http://{template}")});

@@ -33,7 +33,7 @@ async fn cluster_scales_1_3_5_3_under_writes() {
     }
     cluster.wait_for_voters(&[1, 2, 3, 4, 5]).await;
     for id in [5, 4] {
-        let out = cluster.run_action_ok(ClusterAction::Remove { id }).await;
+        let out = cluster.run_command_ok(ClusterAction::Remove { id }).await;
         assert!(out.contains("from the cluster (members: "), "{out}");
         // Clients may still send requests to the removed node until it notices its removal. Its responses must be
         // correct.
@@ -57,7 +57,7 @@ async fn removed_leader_transfers_leadership_and_exits() {
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
     let leader = cluster.leader().await;
-    cluster.run_action_ok(ClusterAction::Remove { id: leader }).await;
+    cluster.run_command_ok(ClusterAction::Remove { id: leader }).await;
     let gone = cluster.take_node(leader);
     let sentence = with_timeout("it finds out", gone.server().failed()).await;
     assert!(sentence.contains("was removed from the cluster"), "{sentence}");
@@ -88,22 +88,22 @@ async fn dead_node_is_removed_and_rejoins_with_empty_data_dir() {
     assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
     // Node 3 is down. If node 2 were removed as well, there would be no majority.
     let rejection = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 2 })
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 2 })
         .await;
     assert!(rejection.contains("without a majority"), "{rejection}");
 
     // The node ID is still bound to the lost data directory, so the new node is rejected with a message that
     // says what to do.
-    let wiped = Node::fresh(3).at_port(port).joining(cluster.peer_address());
+    let wiped = Node::with_empty_data_dir(3).with_port(port).with_join_address(cluster.peer_address());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(
         format!("{error:#}").contains("rnacos cluster remove 3"),
         "{error:#}"
     );
 
-    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_command_ok(ClusterAction::Remove { id: 3 }).await;
     let again = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 3 })
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 3 })
         .await;
     assert!(again.contains("not a member"), "{again}");
     let back = wiped.try_start().await.expect("it joins after the removal");
@@ -246,7 +246,7 @@ async fn leadership_transfers_to_requested_node() {
     let leader = cluster.leader().await;
     let to = (1..=3).find(|id| *id != leader).expect("another one");
     let reported = cluster
-        .run_action_ok(ClusterAction::Transfer { id: Some(to) })
+        .run_command_ok(ClusterAction::Transfer { id: Some(to) })
         .await;
     assert!(
         reported.starts_with(&format!("node {to} is now the leader")),
@@ -254,14 +254,14 @@ async fn leadership_transfers_to_requested_node() {
     );
     assert_eq!(cluster.leader().await, to);
     let reported = cluster
-        .run_action_ok(ClusterAction::Transfer { id: Some(to) })
+        .run_command_ok(ClusterAction::Transfer { id: Some(to) })
         .await;
     assert_eq!(reported, format!("node {to} is already the leader"));
-    let reported = cluster.run_action_ok(ClusterAction::Transfer { id: None }).await;
+    let reported = cluster.run_command_ok(ClusterAction::Transfer { id: None }).await;
     assert!(reported.contains("is now the leader"), "{reported}");
     assert_ne!(cluster.leader().await, to);
     let reported = cluster
-        .run_action_expecting_rejection(ClusterAction::Transfer { id: Some(9) })
+        .run_command_expecting_rejection(ClusterAction::Transfer { id: Some(9) })
         .await;
     assert!(reported.contains("node 9 is not a member"), "{reported}");
     cluster.stop().await;
@@ -276,7 +276,7 @@ async fn cluster_add_prints_join_instructions_without_adding_member() {
         address: address.to_owned(),
     };
     let reported = cluster
-        .run_action_expecting_rejection(add(2, "127.0.0.1:1"))
+        .run_command_expecting_rejection(add(2, "127.0.0.1:1"))
         .await;
     for word in [
         "RNACOS_RAFT_NODE_ID=2",
@@ -284,17 +284,17 @@ async fn cluster_add_prints_join_instructions_without_adding_member() {
     ] {
         assert!(reported.contains(word), "{reported}");
     }
-    let reported = cluster.run_action_ok(add(1, &address)).await;
+    let reported = cluster.run_command_ok(add(1, &address)).await;
     assert!(reported.contains("already"), "{reported}");
     let reported = cluster
-        .run_action_expecting_rejection(add(1, "127.0.0.1:1"))
+        .run_command_expecting_rejection(add(1, "127.0.0.1:1"))
         .await;
     assert!(
         reported.contains("is not responding at 127.0.0.1:1"),
         "{reported}"
     );
     let reported = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 1 })
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 1 })
         .await;
     assert!(reported.contains("last voter"), "{reported}");
     cluster.stop().await;

@@ -39,24 +39,24 @@ impl ReceivedMessage {
         found.map_or("", |(_, value)| value)
     }
 
-    fn targets(&self) -> Vec<&str> {
+    fn change_targets(&self) -> Vec<&str> {
         let changes = self.body["changes"].as_array().into_iter().flatten();
         changes.filter_map(|change| change["target"].as_str()).collect()
     }
 }
 
 #[derive(Clone)]
-struct Receiver {
+struct MockReceiver {
     url: String,
     behavior: Arc<Mutex<ReceiverBehavior>>,
     received: Arc<Mutex<Vec<ReceivedMessage>>>,
 }
 
-impl Receiver {
-    async fn open() -> Receiver {
+impl MockReceiver {
+    async fn open() -> MockReceiver {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
-        let receiver = Receiver {
+        let receiver = MockReceiver {
             url: format!("http://{address}/hook?token=hidden"),
             behavior: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
             received: Arc::default(),
@@ -78,7 +78,7 @@ impl Receiver {
                 };
                 let behavior = *here.behavior.lock().expect("the receiver behavior");
                 let received = ReceivedMessage { head, body, behavior };
-                let count = received.targets().len();
+                let count = received.change_targets().len();
                 here.received.lock().expect("the messages").push(received);
                 let (status, length) = match behavior {
                     ReceiverBehavior::SizeLimited(max) if count > max => ("413 Content Too Large", 2),
@@ -161,7 +161,7 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::open(&settings).await;
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
     let created = add_webhook(&server, &receiver.url, filter).await;
@@ -173,8 +173,8 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
     publish(&server, "b", "1").await;
     publish(&server, "a1", "1").await;
-    let first = receiver.wait_for_message(|one| !one.targets().is_empty()).await;
-    assert_eq!(first.targets(), ["public:g:config/a1"]);
+    let first = receiver.wait_for_message(|one| !one.change_targets().is_empty()).await;
+    assert_eq!(first.change_targets(), ["public:g:config/a1"]);
     let change = &first.body["changes"][0];
     assert_eq!(
         (&change["reason"], &change["action"]),
@@ -206,14 +206,14 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     let again = receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
-    assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
+    assert_eq!(again.change_targets(), ["public:g:config/a2", "public:g:config/a3"]);
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
-        .wait_for_message(|one| one.targets().contains(&"public:g:config/a4"))
+        .wait_for_message(|one| one.change_targets().contains(&"public:g:config/a4"))
         .await;
     assert_eq!(
-        last.targets(),
+        last.change_targets(),
         ["public:g:config/a4"],
         "a long answer is one, too"
     );
@@ -254,7 +254,7 @@ async fn size_limited_receiver_gets_smaller_messages() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::open(&settings).await;
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
     add_webhook(
@@ -265,11 +265,11 @@ async fn size_limited_receiver_gets_smaller_messages() {
     .await;
     import(&server, COUNT).await;
     receiver
-        .wait_for_message(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
+        .wait_for_message(|one| one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
-    let accepted = received.iter().filter(|one| one.targets().len() <= 30);
-    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::targets).collect();
+    let accepted = received.iter().filter(|one| one.change_targets().len() <= 30);
+    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::change_targets).collect();
     let wanted: Vec<_> = (0..COUNT)
         .map(|number| format!("public:g:config/c{number}"))
         .collect();
@@ -287,7 +287,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     server
         .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
@@ -297,7 +297,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
 
     let server = TestServer::start_in_directory(dir, &settings).await;
     receiver
-        .wait_for_message(|one| one.targets().contains(&"public:g:config/c999"))
+        .wait_for_message(|one| one.change_targets().contains(&"public:g:config/c999"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let mut numbers = Vec::new();
@@ -310,7 +310,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
                 .map(|change| change["number"].as_u64())
                 .collect::<Vec<_>>(),
         );
-        targets.extend(message.targets().into_iter().map(str::to_owned));
+        targets.extend(message.change_targets().into_iter().map(str::to_owned));
     }
     assert!(
         numbers.iter().all(|numbers| numbers.is_sorted()),
@@ -333,7 +333,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
     assert_eq!(server.send_raw(warn).await.status, 200);
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     add_webhook(&server, &receiver.url, "&form=slack").await;
     add_webhook(&server, &receiver.url, "&form=slack&language=zh").await;
     publish(&server, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
@@ -357,7 +357,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn sequence_numbers_do_not_repeat_after_restore() {
-    let (files, receiver) = (tempfile::tempdir().expect("a directory"), Receiver::open().await);
+    let (files, receiver) = (tempfile::tempdir().expect("a directory"), MockReceiver::open().await);
     let number_of_a_change = async |server: &TestServer, data_id: &str| {
         add_webhook(
             server,
@@ -367,7 +367,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
         .await;
         publish(server, data_id, "1").await;
         let target = format!("public:g:config/{data_id}");
-        let message = receiver.wait_for_message(|one| one.targets() == [&target]).await;
+        let message = receiver.wait_for_message(|one| one.change_targets() == [&target]).await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
     let server = TestServer::open(&SETTINGS).await;
@@ -401,7 +401,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
-    let (server, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
+    let (server, receiver) = (TestServer::open(&SETTINGS).await, MockReceiver::open().await);
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");

@@ -14,7 +14,7 @@ use serde_json::Value;
 
 use self::publishing::{AiWriteRequest, NewVersion, VersionPublishResult, outcome_message};
 use crate::arguments::ai::{
-    ChangeFlags, DeleteOptions, DocumentCommand, NamespaceTarget, PromptCommand, SkillCommand,
+    ChangeFlags, DeleteOptions, McpOrAgentCommand, NamespaceTarget, PromptCommand, SkillCommand,
 };
 use crate::config::text_file::read_text;
 use crate::output::{field_or_empty, format_count};
@@ -100,7 +100,7 @@ impl NamespaceTarget {
     }
 }
 
-async fn list(
+async fn list_entries(
     kind: AiEntryKind,
     pattern: &str,
     place: &NamespaceTarget,
@@ -114,7 +114,7 @@ async fn list(
     ];
     let found = context
         .client
-        .extension_list(&format!("/v3/admin/ai{}/list", kind.api_path()), &params)
+        .fetch_all_extension_pages(&format!("/v3/admin/ai{}/list", kind.api_path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
         let description = field_or_empty(row, "description")
@@ -151,7 +151,7 @@ async fn latest_version(
         (kind.name_parameter(), name),
     ];
     let path = format!("/v3/admin/ai{}/list", kind.api_path());
-    match context.client.extension_list(&path, &params).await {
+    match context.client.fetch_all_extension_pages(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
             .find(|row| kind.entry_name(row) == name)
@@ -162,7 +162,7 @@ async fn latest_version(
 }
 
 /// Message suffix for a published version that did not become the latest.
-fn not_latest_suffix(latest: &str) -> String {
+fn not_latest_version_hint(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
@@ -197,7 +197,7 @@ async fn not_found_message(
 }
 
 /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
-fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
+fn confirm_if_protected(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),
         (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
@@ -205,7 +205,7 @@ fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) ->
     }
 }
 
-async fn remove(
+async fn remove_entry(
     kind: AiEntryKind,
     name: &str,
     deleted: &DeleteOptions,
@@ -234,7 +234,7 @@ async fn remove(
     {
         return Output::already_removed_result(context.json, deleted.existence.must_exist, reason);
     }
-    confirm(&context, "delete", &what, &route)?;
+    confirm_if_protected(&context, "delete", &what, &route)?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
         (kind.name_parameter(), name),
@@ -267,14 +267,14 @@ async fn remove(
     ))
 }
 
-pub(super) async fn run_document_command(
+pub(super) async fn run_mcp_or_agent_command(
     kind: AiEntryKind,
-    command: &DocumentCommand,
+    command: &McpOrAgentCommand,
     settings: &Settings,
 ) -> CommandResult {
     match command {
-        DocumentCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        DocumentCommand::Get { name, release, place } => {
+        McpOrAgentCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
+        McpOrAgentCommand::Get { name, release, place } => {
             let mut context = place.read_only_context(settings).await?;
             let mut params = vec![
                 ("namespaceId", place.namespace.as_str()),
@@ -288,13 +288,13 @@ pub(super) async fn run_document_command(
                 .await?;
             Ok(Output::json(&found))
         }
-        DocumentCommand::Put {
+        McpOrAgentCommand::Put {
             file,
             latest,
             way,
             place,
         } => documents::put(kind, file, *latest, way, place, settings).await,
-        DocumentCommand::Rm {
+        McpOrAgentCommand::Rm {
             name,
             release,
             existence,
@@ -306,7 +306,7 @@ pub(super) async fn run_document_command(
                 keep: None,
                 existence: *existence,
             };
-            remove(kind, name, &deleted, way, place, settings).await
+            remove_entry(kind, name, &deleted, way, place, settings).await
         }
     }
 }
@@ -314,13 +314,13 @@ pub(super) async fn run_document_command(
 pub(super) async fn run_prompt_command(command: &PromptCommand, settings: &Settings) -> CommandResult {
     let kind = AiEntryKind::Prompt;
     match command {
-        PromptCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
+        PromptCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
         PromptCommand::Rm {
             name,
             deleted,
             way,
             place,
-        } => remove(kind, name, deleted, way, place, settings).await,
+        } => remove_entry(kind, name, deleted, way, place, settings).await,
         PromptCommand::Get {
             name,
             release,
@@ -383,11 +383,11 @@ async fn put_prompt(
         Some(_) => latest_version(&mut context, AiEntryKind::Prompt, name, place).await?,
         None => None,
     };
-    let mut created = publish(&mut context, name, params, None, way, place).await?;
+    let mut created = publish_version(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
     created
         .message
-        .extend(before.filter(is_greater).map(|before| not_latest_suffix(&before)));
+        .extend(before.filter(is_greater).map(|before| not_latest_version_hint(&before)));
     Ok(release::release_output(
         &context,
         created.message,
@@ -433,7 +433,7 @@ async fn template_variables(
 }
 
 /// Publishes a version of a prompt, or of a skill if a file is given.
-async fn publish(
+async fn publish_version(
     context: &mut Context,
     name: &str,
     params: Vec<(&str, &str)>,
@@ -446,7 +446,7 @@ async fn publish(
         file.map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
             .display_name(),
     );
-    confirm(context, "publish", &format!("a version of {noun} {name}"), &route)?;
+    confirm_if_protected(context, "publish", &format!("a version of {noun} {name}"), &route)?;
     let new = NewVersion {
         namespace: &place.namespace,
         name,
@@ -460,13 +460,13 @@ async fn publish(
 pub(super) async fn run_skill_command(command: &SkillCommand, settings: &Settings) -> CommandResult {
     let kind = AiEntryKind::Skill;
     match command {
-        SkillCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
+        SkillCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
         SkillCommand::Rm {
             name,
             deleted,
             way,
             place,
-        } => remove(kind, name, deleted, way, place, settings).await,
+        } => remove_entry(kind, name, deleted, way, place, settings).await,
         SkillCommand::Get {
             name,
             dir,

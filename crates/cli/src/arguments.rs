@@ -28,7 +28,7 @@ use std::time::Duration;
 use clap::{Arg, ArgMatches, Args, CommandFactory, FromArgMatches, Parser, Subcommand};
 
 use self::access::{PermissionCommand, RoleCommand, UserCommand};
-use self::ai::{DocumentCommand, PromptCommand, SkillCommand};
+use self::ai::{McpOrAgentCommand, PromptCommand, SkillCommand};
 use self::backup::{BackupCommand, RestoreCommand};
 use self::cluster::{ClusterCommand, RecoverCommand};
 use self::config::ConfigCommand;
@@ -86,10 +86,10 @@ pub(crate) enum Command {
     Namespace(NamespaceCommand),
     /// Manage MCP servers, which provide tools to language models.
     #[command(subcommand)]
-    Mcp(DocumentCommand),
+    Mcp(McpOrAgentCommand),
     /// Manage A2A agents.
     #[command(subcommand)]
-    Agent(DocumentCommand),
+    Agent(McpOrAgentCommand),
     /// Manage prompts.
     #[command(subcommand)]
     Prompt(PromptCommand),
@@ -276,7 +276,7 @@ pub(crate) struct ParsedCommandLine {
 
 /// Reason why the command line or the settings were rejected.
 #[derive(Debug, thiserror::Error)]
-pub enum Refusal {
+pub enum ArgumentsError {
     /// An invalid command line. `--help` and `--version` are reported in the same way.
     #[error(transparent)]
     CommandLine(clap::Error),
@@ -286,16 +286,16 @@ pub enum Refusal {
 }
 
 /// Reads the command line and the settings of this process.
-pub(crate) fn from_process() -> Result<ParsedCommandLine, Refusal> {
-    read(std::env::args_os(), settings::environment(), settings::read_file)
+pub(crate) fn from_process() -> Result<ParsedCommandLine, ArgumentsError> {
+    parse_command_line(std::env::args_os(), settings::environment(), settings::read_file)
 }
 
 /// Parses the arguments (the first is the program name), and loads the settings from flags, the environment and files.
-pub(crate) fn read<A>(
+pub(crate) fn parse_command_line<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<ParsedCommandLine, Refusal>
+) -> Result<ParsedCommandLine, ArgumentsError>
 where
     A: Into<OsString> + Clone,
 {
@@ -309,7 +309,7 @@ where
         }
         grammar
             .try_get_matches_from(&arguments)
-            .map_err(Refusal::CommandLine)
+            .map_err(ArgumentsError::CommandLine)
     };
     let mut matches = parse(build_cli())?;
     let profile = innermost_flag_value::<String>(&matches, "profile");
@@ -320,7 +320,7 @@ where
     {
         matches = parse(with_default_namespace(build_cli(), namespace.leak()))?;
     }
-    let arguments = Arguments::from_arg_matches(&matches).map_err(Refusal::CommandLine)?;
+    let arguments = Arguments::from_arg_matches(&matches).map_err(ArgumentsError::CommandLine)?;
     let flags = SETTINGS.iter().filter_map(|setting| {
         let value = innermost_flag_value(&matches, setting.name)?;
         Some((setting.name.to_owned(), value))
@@ -343,7 +343,7 @@ where
         })
     };
     let loaded =
-        settings::read(flags.clone(), environment.clone(), file, read_file).map_err(Refusal::Mistakes)?;
+        settings::read(flags.clone(), environment.clone(), file, read_file).map_err(ArgumentsError::Mistakes)?;
     let selection = ServerSelection {
         url: innermost_flag_value(&matches, "url"),
         profile,
@@ -383,10 +383,10 @@ fn load_dev_settings(
     command: DevCommand,
     flags: crate::dev::Flags,
     file: Option<&Path>,
-) -> Result<ParsedCommandLine, Refusal> {
+) -> Result<ParsedCommandLine, ArgumentsError> {
     let conflict = |reason: &str| {
         let kind = clap::error::ErrorKind::ArgumentConflict;
-        Refusal::CommandLine(clap::Error::raw(kind, format!("{reason}\n")))
+        ArgumentsError::CommandLine(clap::Error::raw(kind, format!("{reason}\n")))
     };
     if file.is_some() {
         return Err(conflict(
@@ -395,7 +395,7 @@ fn load_dev_settings(
     }
     let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|reason| conflict(&reason))?;
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
-    let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(Refusal::Mistakes)?;
+    let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(ArgumentsError::Mistakes)?;
     let action = Action::Dev(command, flags);
     Ok(ParsedCommandLine {
         action,
@@ -414,7 +414,7 @@ pub(crate) fn build_cli() -> clap::Command {
         .map(|command| command.get_name().to_owned());
     let names: Vec<_> = names.collect();
     names.into_iter().fold(server, |server, name| {
-        let relevant = relevant_settings(&name);
+        let relevant = settings_shown_in_help(&name);
         server.mut_subcommand(name, |command| {
             let is_hidden = |setting: &Setting| !relevant.contains(&setting.name);
             command
@@ -456,7 +456,7 @@ pub(crate) fn build_visible_cli() -> clap::Command {
             .map(|setting| setting_to_arg(setting).global(false)),
     );
     server.mut_subcommands(|command| {
-        let relevant = relevant_settings(command.get_name());
+        let relevant = settings_shown_in_help(command.get_name());
         let shown = SETTINGS.iter().filter(|setting| relevant.contains(&setting.name));
         command.args(shown.map(setting_to_arg))
     })
@@ -475,7 +475,7 @@ fn setting_to_arg(setting: &Setting) -> Arg {
 }
 
 /// The settings that the help of a command shows.
-fn relevant_settings(command: &str) -> &'static [&'static str] {
+fn settings_shown_in_help(command: &str) -> &'static [&'static str] {
     match command {
         "recover" | "user" | "role" | "permission" => &["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"],
         "dev" => &["RNACOS_HTTP_PORT"],

@@ -65,7 +65,7 @@ async fn create_backup(command: &BackupCommand, file: &Path, settings: &Settings
         ("secrets", is_included(is_for_others)),
     ];
     if file.as_os_str() == "-" {
-        let streamed = context.client.stream(BACKUP_API_PATH, &params).await?;
+        let streamed = context.client.request_streamed(BACKUP_API_PATH, &params).await?;
         let mut out = io::stdout().lock();
         copy_response_body(streamed, &mut out).await?;
         print_error(if is_for_others {
@@ -88,7 +88,7 @@ pub(crate) async fn download(
     params: &[(&str, &str)],
     file: PathBuf,
 ) -> Result<PartialBackup, Failure> {
-    let streamed = client.stream(BACKUP_API_PATH, params).await?;
+    let streamed = client.request_streamed(BACKUP_API_PATH, params).await?;
     let dir = file
         .parent()
         .filter(|dir| !dir.as_os_str().is_empty())
@@ -122,7 +122,7 @@ fn check_free_space(streamed: &StreamedResponse, dir: &Path) -> Result<(), Failu
 
 async fn copy_response_body(mut streamed: StreamedResponse, out: &mut impl Write) -> Result<(), Failure> {
     let (progress, mut received) = (Progress::new(None, Unit::Bytes), 0);
-    while let Some(bytes) = streamed.next().await? {
+    while let Some(bytes) = streamed.next_chunk().await? {
         received += bytes.len() as u64;
         progress.set_position(received);
         out.write_all(&bytes)
@@ -219,7 +219,7 @@ pub(super) async fn restore(command: &RestoreCommand, settings: &Settings) -> Co
     let dir = &settings.storage.dir;
     let counts = read_with_progress(&backup, Backup::verify)?;
     if command.dry_run {
-        backup.check_target(dir)?;
+        backup.check_restore_directory(dir)?;
         return Ok(backup_summary(command.server.json, &backup.manifest, counts));
     }
     let cluster = &settings.cluster;

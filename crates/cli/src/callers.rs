@@ -11,7 +11,7 @@ use domain::model::format_date_time;
 /// Shows the callers of a service, the services that its instances call, and the configs that they read.
 pub(super) async fn show_callers(
     mut context: Context,
-    (namespace, group, service): client::Key<'_>,
+    (namespace, group, service): client::ResourceKey<'_>,
     must_exist: bool,
 ) -> CommandResult {
     let params = [

@@ -62,7 +62,7 @@ pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<Clu
     let operator = create_admin_client(command, settings);
     match &command.action {
         ClusterAction::Status => Ok(ClusterOutcome::View(Box::new(
-            report::collect_view(&operator).await?,
+            report::fetch_cluster_view(&operator).await?,
         ))),
         ClusterAction::Add { id, address } => membership::add(&operator, *id, address)
             .await
@@ -83,7 +83,7 @@ fn create_admin_client(command: &ClusterCommand, settings: &Cluster) -> ClusterA
             .cloned()
             .collect(),
     };
-    ClusterAdminClient::new(ClusterToken::for_command(settings), servers)
+    ClusterAdminClient::new(ClusterToken::for_cli_command(settings), servers)
 }
 
 /// Returns the exit code for a result.

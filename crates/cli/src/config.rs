@@ -145,7 +145,7 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             existence,
             server,
         } => history(read(server).await?, name, *version, existence.must_exist).await,
-        ConfigCommand::Listeners { name, server } => delivery::list(read(server).await?, name).await,
+        ConfigCommand::Listeners { name, server } => delivery::list_listeners(read(server).await?, name).await,
         ConfigCommand::Rollback {
             name,
             version,
@@ -201,7 +201,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let mut wanted = Vec::new();
     for one in listed {
         // A config that was deleted after the listing is skipped.
-        if let Some(config) = context.client.config((from, &one.group, &one.data_id)).await? {
+        if let Some(config) = context.client.get_config((from, &one.group, &one.data_id)).await? {
             let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
             let content = adapt_content_to_target(&mut context, from, copy, config.content).await?;
             wanted.push(DesiredConfig {
@@ -233,7 +233,7 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let output = publish_with_messages(context, &command.to, wanted, how, &ai.describe()).await?;
     if has_more {
         if !namespace_exists(&mut second, &command.to).await? {
-            second.client.add_namespace(&command.to, &command.to, "").await?;
+            second.client.create_namespace(&command.to, &command.to, "").await?;
         }
         let route = client::ReleaseOptions {
             part_of: output.release,
@@ -286,7 +286,7 @@ async fn list(mut context: Context, namespace: &str, group: &str, pattern: &str)
     ))
 }
 
-pub(super) fn config_key(name: &ConfigName) -> client::Key<'_> {
+pub(super) fn config_key(name: &ConfigName) -> client::ResourceKey<'_> {
     (&name.place.namespace, &name.place.group, &name.data_id)
 }
 
@@ -296,7 +296,7 @@ pub(super) fn full_name(name: &ConfigName) -> String {
 }
 
 async fn get_existing_config(context: &mut Context, name: &ConfigName) -> Result<Config, Failure> {
-    match context.client.config(config_key(name)).await? {
+    match context.client.get_config(config_key(name)).await? {
         Some(config) => Ok(config),
         None => Err(Failure::Failed(
             missing_config_message(&mut context.client, config_key(name)).await,
@@ -323,7 +323,7 @@ pub(super) fn unified_diff(before: &str, after: &str) -> String {
 async fn search(mut context: Context, text: &str, namespace: &str) -> CommandResult {
     let params = [("content", text), ("namespaceId", namespace), ("order", "name")];
     let path = "/v3/console/rnacos/configs";
-    let items = context.client.extension_list(path, &params).await?;
+    let items = context.client.fetch_all_extension_pages(path, &params).await?;
     let field = |item: &serde_json::Value, path: &str| match item.pointer(path) {
         Some(serde_json::Value::String(text)) => text.clone(),
         Some(serde_json::Value::Null) | None => String::new(),
@@ -354,14 +354,14 @@ async fn history(
     must_exist: bool,
 ) -> CommandResult {
     if let Some(version) = version {
-        let (content, _) = context.client.version(config_key(name), version).await?;
+        let (content, _) = context.client.fetch_history_version(config_key(name), version).await?;
         return Ok(match context.json {
             true => Output::json(&serde_json::json!({"version": version.to_string(), "content": content})),
             false => Output::text(content),
         });
     }
-    let versions = context.client.history(config_key(name)).await?;
-    if versions.is_empty() && context.client.config(config_key(name)).await?.is_none() {
+    let versions = context.client.fetch_config_history(config_key(name)).await?;
+    if versions.is_empty() && context.client.get_config(config_key(name)).await?.is_none() {
         let reason = missing_config_message(&mut context.client, config_key(name)).await;
         if must_exist {
             return Err(Failure::Failed(reason));

@@ -15,13 +15,13 @@ use std::path::Path;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
-use self::target::Target;
+use self::target::TargetRegistry;
 use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOptions, RemoteRegistryArgs};
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
 use crate::progress::{Progress, Unit};
-use crate::sync_base::ExportBase;
+use crate::sync_base::LastSyncedState;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
@@ -50,7 +50,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let streamed = context
                 .client
-                .stream("/v3/admin/cs/config/export", &params)
+                .request_streamed("/v3/admin/cs/config/export", &params)
                 .await?;
             save_download(streamed, &file).await?;
             let mut sentence = format!(
@@ -99,7 +99,7 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     let beside = beside.and_then(Result::ok);
     let path = beside.as_ref().map_or(file, |beside| beside.path());
     let mut out = File::create(path).map_err(Failure::file(file))?;
-    while let Some(part) = streamed.next().await? {
+    while let Some(part) = streamed.next_chunk().await? {
         out.write_all(&part).map_err(Failure::file(file))?;
     }
     // fsync(2) fails on pipes and devices.
@@ -143,14 +143,14 @@ async fn export_to_registry(
         Transport::with_route(remote_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
-    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
+    let base = LastSyncedState::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
     if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
         print_error(
             "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
              differ are overwritten, even if they are newer",
         );
     }
-    let mut target = Target::open(client, context.client.clone(), kind, base).await?;
+    let mut target = TargetRegistry::open(client, context.client.clone(), kind, base).await?;
     if how.policy == ConflictPolicyArg::Abort {
         let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
@@ -176,20 +176,20 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
         .iter()
         .filter(|(name, _)| is_cipher_data_id(&name.name))
     {
-        match client.config(name.key()).await {
+        match client.get_config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
             Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
             _ => drop(there.remove(name)),
         }
     }
-    report.compare(|name| there.get(name));
+    report.compare_with_target(|name| there.get(name));
     Ok(())
 }
 
 /// Reads all items from the rnacos server and writes them to the target registry.
 async fn copy_items(
     source_client: &mut Client,
-    target: &mut Target,
+    target: &mut TargetRegistry,
     how: &MigrationOptions,
     prunes: bool,
     dry_run: bool,
@@ -197,7 +197,7 @@ async fn copy_items(
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let wanted = ImportFilter::new([], how.without_users);
     let reading = async {
-        let read = live_server::read(source_client, SourceProduct::Nacos, &wanted, &sender).await;
+        let read = live_server::read_live_server(source_client, SourceProduct::Nacos, &wanted, &sender).await;
         drop(sender);
         ignore_closed_channel(read)
     };
@@ -207,7 +207,7 @@ async fn copy_items(
     let mut report = finish_report(read, taken?)?;
     for (label, done) in report.items() {
         if let Some((about, md5)) = ours
-            .base_entry(label)
+            .sync_key_and_md5(label)
             .filter(|_| !matches!(done.outcome, Outcome::Kept | Outcome::Refused))
         {
             target.base.update(about.clone(), Some(*md5));
@@ -229,7 +229,7 @@ async fn copy_items(
 
 async fn write_items(
     mut found: Receiver<SourceEvent>,
-    target: &mut Target,
+    target: &mut TargetRegistry,
     ours: &mut LocalItems,
     how: &MigrationOptions,
     dry_run: bool,
@@ -255,7 +255,7 @@ async fn write_items(
                     report.md5s.insert(it.name.clone(), md5);
                 }
                 let outcome = target
-                    .put(&item, how.policy == ConflictPolicyArg::Overwrite, dry_run)
+                    .export_item(&item, how.policy == ConflictPolicyArg::Overwrite, dry_run)
                     .await?;
                 if let Some(outcome) = outcome {
                     report.add(item.label(), outcome);

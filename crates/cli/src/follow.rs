@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::follow::address_to_store;
+use domain::follow::normalize_registry_address;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
 
@@ -97,7 +97,7 @@ async fn start_sync(
     remote: &RemoteRegistryArgs,
     more: &[(&str, &str)],
 ) -> CommandResult {
-    let registry = address_to_store(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
+    let registry = normalize_registry_address(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
@@ -222,7 +222,7 @@ fn status_text(status: &Value) -> String {
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
         lines.push(("instances mirrored from the remote registry", number("/copiesHere").to_string()));
         lines.extend(sync_problems(status));
-        lines.extend(problem_items(status));
+        lines.extend(item_problem_lines(status));
         return render_lines(&lines);
     }
     lines.extend([
@@ -244,7 +244,7 @@ fn status_text(status: &Value) -> String {
         ),
     ]);
     lines.extend(sync_problems(status));
-    lines.extend(problem_items(status));
+    lines.extend(item_problem_lines(status));
     render_lines(&lines)
 }
 
@@ -303,7 +303,7 @@ fn sync_problems(status: &Value) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the individual services, configs and other items that need attention.
-fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
+fn item_problem_lines(status: &Value) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     let list = |name: &str| {
         status

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use crate::Failure;
 use crate::output::warn;
-use client::{Client, ClientError, Key};
+use client::{Client, ClientError, ResourceKey};
 use domain::model::{UnknownNamespace, nearest_name};
 
 /// Maximum number of groups listed in a hint.
@@ -33,7 +33,7 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
     let Some(unknown) = UnknownNamespace::detect(id, &all) else {
         return Ok(());
     };
-    if unknown.is_display_name && !has_data(client, id).await {
+    if unknown.is_display_name && !namespace_has_data(client, id).await {
         return Err(Failure::Failed(format!(
             "{unknown}, or add --force-namespace to use {id} as an ID"
         )));
@@ -42,7 +42,7 @@ pub(crate) async fn check_namespace(client: &mut Client, id: &str) -> Result<(),
     Ok(())
 }
 
-async fn has_data(client: &mut Client, id: &str) -> bool {
+async fn namespace_has_data(client: &mut Client, id: &str) -> bool {
     // Prompts and skills are neither configs nor services.
     for kind in domain::ai::resource::Kind::ALL {
         if client
@@ -60,7 +60,7 @@ async fn has_data(client: &mut Client, id: &str) -> bool {
 /// The message for a config that does not exist.
 pub(crate) async fn missing_config_message(
     client: &mut Client,
-    (namespace, group, data_id): Key<'_>,
+    (namespace, group, data_id): ResourceKey<'_>,
 ) -> String {
     let groups = groups_of_config(client, namespace, data_id).await;
     format!(
@@ -72,7 +72,7 @@ pub(crate) async fn missing_config_message(
 /// The message for a service without instances.
 pub(crate) async fn missing_service_message(
     client: &mut Client,
-    (namespace, group, name): Key<'_>,
+    (namespace, group, name): ResourceKey<'_>,
 ) -> String {
     let groups = groups_of_service(client, namespace, name).await;
     match groups.contains(group) {
@@ -85,7 +85,7 @@ pub(crate) async fn missing_service_message(
 }
 
 /// Warns if a new config is the first of its group, and the group name is probably a mistake.
-pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group, data_id): Key<'_>) {
+pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group, data_id): ResourceKey<'_>) {
     let Ok(similar) = client.configs(namespace, group, "").await else {
         return;
     };
@@ -111,7 +111,7 @@ pub(crate) async fn check_group_of_config(client: &mut Client, (namespace, group
 const LISTED_CONFIGS_MAX: u64 = 2_000;
 
 /// Warns if an instance is about to be registered in a new group, and the group name is probably a mistake.
-pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): Key<'_>) {
+pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, group, name): ResourceKey<'_>) {
     let listed = client.services(namespace, "").await.unwrap_or_default();
     warn_of_new_group(
         group,
@@ -121,7 +121,7 @@ pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, grou
 }
 
 /// Warns if an approval rule for this group and Data ID matches no config. Either may be empty, or a pattern.
-pub(crate) async fn check_rule_scope(client: &mut Client, (namespace, group, data_id): Key<'_>) {
+pub(crate) async fn warn_if_rule_matches_nothing(client: &mut Client, (namespace, group, data_id): ResourceKey<'_>) {
     if client
         .find_configs(namespace, group, data_id)
         .await

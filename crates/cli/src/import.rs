@@ -20,7 +20,7 @@ use client::{Client, ClientError};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, Name, SourceEvent, default_as_public};
+use migration::item::{Item, Name, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
@@ -61,21 +61,21 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         satisfied_topics: Vec::new(),
     };
     if how.policy == ConflictPolicyArg::Abort {
-        let planned = import.run_pass(&origin, &how, true).await?;
+        let planned = import.import_all(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
     let mut report = match how.dry_run || import.source.is_empty() {
-        true => import.run_pass(&origin, &how, how.dry_run).await?,
-        false => import.run_pass_with_sync_base(&origin, &how).await?,
+        true => import.import_all(&origin, &how, how.dry_run).await?,
+        false => import.import_with_last_synced_state(&origin, &how).await?,
     };
     let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
         let here = config_md5s(&mut import.client, &report).await?;
         if !how.dry_run {
-            report.compare(|name| here.get(name));
+            report.compare_with_target(|name| here.get(name));
         }
         if is_whole {
             report.add_target_only_configs(here.into_keys());
@@ -145,7 +145,7 @@ struct ImportBatchResponse {
 
 impl Import {
     /// Imports from a registry, and reuses the last-synced state recorded under another address of that registry.
-    async fn run_pass_with_sync_base(
+    async fn import_with_last_synced_state(
         &mut self,
         origin: &ImportOrigin,
         how: &MigrationOptions,
@@ -153,7 +153,7 @@ impl Import {
         let before = crate::sync_base::read(&mut self.client)
             .await?
             .unwrap_or_default();
-        let report = self.run_pass(origin, how, false).await?;
+        let report = self.import_all(origin, how, false).await?;
         let aliases: Vec<_> = sync_base::previous_source_ids(&before, &report.md5s)
             .iter()
             .map(ToString::to_string)
@@ -174,7 +174,7 @@ impl Import {
     }
 
     /// Runs one import pass over the entire source.
-    async fn run_pass(
+    async fn import_all(
         &mut self,
         origin: &ImportOrigin,
         how: &MigrationOptions,
@@ -324,7 +324,7 @@ pub(crate) async fn config_md5s(
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {
-        for config in client.configs(default_as_public(namespace), "", "").await? {
+        for config in client.configs(namespace_or_public(namespace), "", "").await? {
             let name = Name::new(namespace, &config.group, &config.data_id);
             there.insert(name, config.md5().to_owned());
         }

@@ -6,7 +6,7 @@ use std::io;
 use std::path::Path;
 
 use crate::arguments;
-pub use crate::arguments::Refusal;
+pub use crate::arguments::ArgumentsError;
 use engine::settings::{self, Settings};
 
 /// The action that the command line requests.
@@ -38,7 +38,7 @@ pub struct Invocation {
 ///
 /// # Errors
 /// The command line or the settings are invalid.
-pub fn from_process() -> Result<Invocation, Refusal> {
+pub fn from_process() -> Result<Invocation, ArgumentsError> {
     arguments::from_process().map(to_invocation)
 }
 
@@ -50,11 +50,11 @@ pub fn read<A>(
     arguments: impl IntoIterator<Item = A>,
     environment: BTreeMap<String, String>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Invocation, Refusal>
+) -> Result<Invocation, ArgumentsError>
 where
     A: Into<OsString> + Clone,
 {
-    arguments::read(arguments, environment, read_file).map(to_invocation)
+    arguments::parse_command_line(arguments, environment, read_file).map(to_invocation)
 }
 
 fn to_invocation(parsed: arguments::ParsedCommandLine) -> Invocation {

@@ -44,7 +44,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 pub use self::arguments::summary::commands_markdown;
-use self::arguments::{Action, Command, Refusal};
+use self::arguments::{Action, Command, ArgumentsError};
 use self::context::Context;
 pub use self::dev::{DevServer, ShutdownTriggers};
 use self::exit::fail;
@@ -94,9 +94,9 @@ pub fn start() -> StartupAction {
     }
 }
 
-fn report_invalid_arguments(rejection: Refusal) -> ExitCode {
+fn report_invalid_arguments(rejection: ArgumentsError) -> ExitCode {
     match rejection {
-        Refusal::CommandLine(error) => {
+        ArgumentsError::CommandLine(error) => {
             let is_help = !error.use_stderr();
             // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
             // reported.
@@ -108,7 +108,7 @@ fn report_invalid_arguments(rejection: Refusal) -> ExitCode {
             }
             .into()
         }
-        Refusal::Mistakes(errors) => report_failure(errors),
+        ArgumentsError::Mistakes(errors) => report_failure(errors),
     }
 }
 
@@ -196,10 +196,10 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Machine(command) => machine::run(&command, settings).await,
         Command::Namespace(command) => namespace::run(&command, settings).await,
         Command::Mcp(command) => {
-            Box::pin(ai::run_document_command(ai::AiEntryKind::Mcp, &command, settings)).await
+            Box::pin(ai::run_mcp_or_agent_command(ai::AiEntryKind::Mcp, &command, settings)).await
         }
         Command::Agent(command) => {
-            Box::pin(ai::run_document_command(
+            Box::pin(ai::run_mcp_or_agent_command(
                 ai::AiEntryKind::Agent,
                 &command,
                 settings,

@@ -36,7 +36,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             }
             context.confirm_write(&format!("create namespace {id}"))?;
             let name = name.as_deref().unwrap_or(id);
-            context.client.add_namespace(id, name, description).await?;
+            context.client.create_namespace(id, name, description).await?;
             Ok(Output::success(context.json, format!("created namespace {id}")))
         }
         NamespaceCommand::Syntax {
@@ -45,7 +45,7 @@ pub(super) async fn run(command: &NamespaceCommand, settings: &Settings) -> Comm
             except,
             server,
         } => match mode {
-            Some(mode) => set_syntax(writer(server, id).await?, id, mode, except).await,
+            Some(mode) => set_syntax_check(writer(server, id).await?, id, mode, except).await,
             None => show_syntax_check(reader(server, id).await?, id).await,
         },
         NamespaceCommand::Approvals {
@@ -178,7 +178,7 @@ async fn set_approvals(
         )));
     }
     if count > 0 && (group, name) != ("", "") {
-        crate::hints::check_rule_scope(&mut context.client, (id, group, name)).await;
+        crate::hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
     }
     let listed = Value::from(rules.clone()).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];
@@ -188,7 +188,7 @@ async fn set_approvals(
         .await?;
     let outlook = match count {
         0 => String::new(),
-        _ => rule_effects(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
+        _ => describe_rule_effects(&meant, rules.len() - 1 - with_ai.len(), &format!("{id} {count}")),
     };
     context.confirm_write(&format!(
         "set the approval rules so that {}{outlook}",
@@ -257,7 +257,7 @@ fn describe_rules(id: &str, rules: &[Value]) -> String {
 
 /// Describes the possible approvers for the rule at index `at`, the configs that no rule covers, and any warnings.
 /// Version 0.3 servers return none of this.
-fn rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
+fn describe_rule_effects(meant: &Value, at: usize, arguments: &str) -> String {
     let mut text = String::new();
     let (approvers, left_open) = (
         string_items(&meant["approvers"][at]),
@@ -305,7 +305,7 @@ async fn show_syntax_check(mut context: Context, id: &str) -> CommandResult {
     Ok(Output::table(false, &rules, ["DATA ID", "SYNTAX ERRORS"], &rows))
 }
 
-async fn set_syntax(mut context: Context, id: &str, mode: &str, except: &[String]) -> CommandResult {
+async fn set_syntax_check(mut context: Context, id: &str, mode: &str, except: &[String]) -> CommandResult {
     let patterns = except.iter().map(|one| {
         let (pattern, mode) = one
             .rsplit_once('=')

@@ -97,7 +97,7 @@ pub(crate) fn read_checked(name: &str, has_url: bool) -> Result<BTreeMap<String,
         ));
     }
     values.retain(|_, value| !value.trim().is_empty());
-    match values.get("RNACOS_URL").map(|url| client::nacos_url(url)) {
+    match values.get("RNACOS_URL").map(|url| client::parse_nacos_url(url)) {
         Some(Err(error)) => return Err(format!("profile {name}: invalid RNACOS_URL: {error}")),
         None if !has_url => {
             return Err(format!(

@@ -7,7 +7,7 @@ use domain::model::format_date_time;
 use engine::terminal::print_error;
 
 /// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
-pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
+pub(crate) fn proposal_message_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
     let more: String = released
         .more_proposals
         .iter()
@@ -51,7 +51,7 @@ pub(crate) fn release_summary(
         } else {
             "proposed the changes"
         };
-        shown.push_str(&format!("\n{verb}{}", proposal_suffix(released, route)));
+        shown.push_str(&format!("\n{verb}{}", proposal_message_suffix(released, route)));
     }
     if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
         print_error(format!("to revert, run `rnacos config undo --release {id}`"));

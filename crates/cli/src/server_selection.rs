@@ -238,7 +238,7 @@ pub(crate) fn connect_address(ip: IpAddr) -> IpAddr {
 
 /// Whether a URL points to the local node that listens on this address. An invalid URL is reported later.
 fn is_url_of_local_node(url: &str, node: SocketAddr) -> bool {
-    let Ok(url) = client::nacos_url(url) else {
+    let Ok(url) = client::parse_nacos_url(url) else {
         return true;
     };
     let is_node = |at: SocketAddr| match node.ip().is_unspecified() {

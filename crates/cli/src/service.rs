@@ -52,7 +52,7 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
             context.confirm_write(&format!("register {address} for {}", name.service))?;
             context
                 .client
-                .register(service_key(name), split_host_port(address), weight, &metadata)
+                .register_persistent(service_key(name), split_host_port(address), weight, &metadata)
                 .await?;
             Ok(Output::success(
                 context.json,
@@ -118,7 +118,7 @@ async fn deregister(
         Err(error) => return Err(error.into()),
     }
     context.confirm_write(&format!("deregister {address} from {service}"))?;
-    context.client.deregister(service_key(name), wanted).await?;
+    context.client.deregister_persistent(service_key(name), wanted).await?;
     Ok(Output::success(
         context.json,
         format!("deregistered {address} from {service}"),
@@ -192,7 +192,7 @@ fn pairs_to_json(pairs: &[String]) -> Result<String, Failure> {
     Ok(Value::Object(object).to_string())
 }
 
-fn service_key(name: &ServiceName) -> client::Key<'_> {
+fn service_key(name: &ServiceName) -> client::ResourceKey<'_> {
     (&name.place.namespace, &name.place.group, &name.service)
 }
 

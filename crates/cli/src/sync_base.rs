@@ -7,16 +7,16 @@ use http::Method;
 
 use crate::Failure;
 use client::{Client, ClientError};
-use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, matching_registries};
+use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
-use migration::sync_base::{Drift, Row, SYNC_BASE_ROUTE};
+use migration::sync_base::{Drift, LastSyncedJson, SYNC_BASE_ROUTE};
 
 /// Maximum number of entries per request.
 const ENTRIES_PER_REQUEST_MAX: usize = 1_000;
 
 /// Returns the last-synced MD5s of all items; `None` if the server stores none, or if the user may not read them.
-pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>, Failure> {
+pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<LastSyncedEntry>>, Failure> {
     let rows = match own.request_extension(Method::GET, SYNC_BASE_ROUTE, &[]).await {
         Ok(rows) => rows,
         Err(ClientError::NotAllowed(_) | ClientError::NotFound(_)) => return Ok(None),
@@ -26,7 +26,7 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
     let invalid = |reason: &dyn std::fmt::Display| {
         Failure::Failed(format!("the server sent an invalid record of the last-synced state: {reason}"))
     };
-    let rows: Vec<Row> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
+    let rows: Vec<LastSyncedJson> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
     let entries = rows
         .iter()
         .map(|row| row.parse().map_err(|reason| invalid(&reason)));
@@ -36,15 +36,15 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<SyncBaseEntry>>,
 
 /// The last-synced state (the MD5 of each item at the last sync) for the target registry of an export.
 #[derive(Debug, Default)]
-pub(crate) struct ExportBase {
+pub(crate) struct LastSyncedState {
     registry: RegistryId,
     /// Last synced MD5s, which the export uses to detect which side has changed.
-    entries: BTreeMap<SyncKey, BaseMd5s>,
+    entries: BTreeMap<SyncKey, LastSyncedMd5Pair>,
     /// Items whose last-synced state belongs to another registry. An export to a second registry must not overwrite
     /// them.
     foreign_keys: BTreeSet<SyncKey>,
     /// Pending updates; `None` removes the entry.
-    updates: BTreeMap<SyncKey, Option<BaseMd5s>>,
+    updates: BTreeMap<SyncKey, Option<LastSyncedMd5Pair>>,
     /// Whether the server can store a last-synced state.
     is_stored: bool,
     /// Whether several configs were synced earlier and the remote registry now has none of them. The registry may have
@@ -52,7 +52,7 @@ pub(crate) struct ExportBase {
     pub(crate) is_remote_emptied: bool,
 }
 
-impl ExportBase {
+impl LastSyncedState {
     /// Reads the last-synced state, and selects the entries that belong to the registry at `address`. With
     /// `is_ignored`, the export replaces them without using them.
     pub(crate) async fn open(
@@ -60,12 +60,12 @@ impl ExportBase {
         other: &mut Client,
         address: &str,
         is_ignored: bool,
-    ) -> Result<ExportBase, Failure> {
+    ) -> Result<LastSyncedState, Failure> {
         let stored = read(own).await?;
-        let mut base = ExportBase {
+        let mut base = LastSyncedState {
             registry: RegistryId::from_address(address),
             is_stored: stored.is_some(),
-            ..ExportBase::default()
+            ..LastSyncedState::default()
         };
         let stored = stored.unwrap_or_default();
         let there = remote_md5s(other, &stored).await?;
@@ -101,7 +101,7 @@ impl ExportBase {
     /// Compares the MD5s of an item with its last synced MD5s. If there is a last-synced state but no entry, both sides
     /// have created the item since the last sync, or it changed before its entry was stored. A difference is then a
     /// conflict.
-    pub(crate) fn drift(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
+    pub(crate) fn changes_since_last_sync(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
         match entry {
             None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,
             _ => Drift::from_md5s(ours, theirs, entry),
@@ -111,7 +111,7 @@ impl ExportBase {
     /// Records that both sides now have this MD5, or that neither has the item.
     pub(crate) fn update(&mut self, about: SyncKey, md5: Option<Md5>) {
         if !self.foreign_keys.contains(&about) {
-            self.updates.insert(about, md5.map(BaseMd5s::with_same_md5));
+            self.updates.insert(about, md5.map(LastSyncedMd5Pair::with_same_md5));
         }
     }
 
@@ -131,7 +131,7 @@ impl ExportBase {
         let all = unchanged.map(|(about, agreed)| (about, Some(*agreed)));
         let all = all.chain(self.updates.iter().map(|(about, agreed)| (about, *agreed)));
         let rows: Vec<_> = all
-            .map(|(about, agreed)| Row::new(about, agreed, self.registry))
+            .map(|(about, agreed)| LastSyncedJson::new(about, agreed, self.registry))
             .collect();
         for batch in rows.chunks(ENTRIES_PER_REQUEST_MAX).filter(|_| self.is_stored) {
             if let Err(error) = own
@@ -151,7 +151,7 @@ impl ExportBase {
 /// Returns the MD5s of the remote configs in the previously synced namespaces.
 async fn remote_md5s(
     other: &mut Client,
-    base: &[SyncBaseEntry],
+    base: &[LastSyncedEntry],
 ) -> Result<BTreeMap<ConfigKey, Option<Md5>>, Failure> {
     let namespaces: BTreeSet<_> = base.iter().map(|entry| entry.key.namespace_id()).collect();
     let mut md5s = BTreeMap::new();

@@ -195,7 +195,7 @@ fn send_local_command(request: &LocalCommand, dir: &Path) -> Result<Option<Local
     request.submit(dir).map_err(failed)?;
     let started = clock::now();
     while started.elapsed() < RESPONSE_TIMEOUT {
-        if let Some(response) = LocalResponse::take(dir).map_err(failed)? {
+        if let Some(response) = LocalResponse::read_and_remove(dir).map_err(failed)? {
             return Ok(Some(response));
         }
         std::thread::sleep(POLL_INTERVAL);

@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::config::unified_diff;
 use crate::output::sanitize_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, Key, WatchConnection};
+use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, ResourceKey, WatchConnection};
 use domain::model::address;
 use domain::model::{Md5, format_date_time};
 use engine::{clock, terminal};
@@ -18,7 +18,7 @@ const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
 /// State of a `watch` command for one config or service.
 struct WatchState<'a, V> {
-    key: Key<'a>,
+    key: ResourceKey<'a>,
     json: bool,
     /// The last version read.
     last_version: Option<V>,
@@ -44,7 +44,7 @@ trait WatchTarget {
 }
 
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
-async fn watch<'a, V>(mut context: Context, key: Key<'a>, count: Option<u64>) -> CommandResult
+async fn watch<'a, V>(mut context: Context, key: ResourceKey<'a>, count: Option<u64>) -> CommandResult
 where
     WatchState<'a, V>: WatchTarget,
 {
@@ -84,7 +84,7 @@ where
     watched.start_watching(client, &mut listening).await?;
     *has_begun = true;
     while !watched.is_stdout_closed && count.is_none_or(|count| watched.shown < count) {
-        let news = listening.next().await?;
+        let news = listening.next_notification().await?;
         watched.handle_notification(news, client, &mut listening).await?;
     }
     Ok(())
@@ -104,7 +104,7 @@ fn format_current_time() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn watch_config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_config(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -117,7 +117,7 @@ impl WatchState<'_, Option<String>> {
         on: &mut WatchConnection,
     ) -> Result<(), Failure> {
         loop {
-            let text = client.config(self.key).await?.map(|config| config.content);
+            let text = client.get_config(self.key).await?.map(|config| config.content);
             let md5 = text.as_ref().map(|text| Md5::of(text.as_bytes()).hex());
             self.update(text)?;
             let md5 = md5.as_ref().map(|md5| md5.as_str()).unwrap_or_default();
@@ -168,7 +168,7 @@ impl WatchTarget for WatchState<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn watch_service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_service(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 

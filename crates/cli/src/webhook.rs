@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::json;
 
 use crate::arguments::server::ConnectionArgs;
-use crate::arguments::webhook::{HookArguments, WebhookCommand};
+use crate::arguments::webhook::{WebhookOptions, WebhookCommand};
 use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::settings::Settings;
@@ -49,7 +49,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             )
             .await
         }
-        WebhookCommand::Test { number, server } => test(open(server)?, *number).await,
+        WebhookCommand::Test { number, server } => send_test_message(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
             let mut context = open(server)?;
             context.confirm_write(&format!("resume deliveries to webhook {number}"))?;
@@ -81,14 +81,14 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
 }
 
 /// Checks that the namespace in a webhook's event filter exists, unless it is a pattern.
-async fn check_filter_namespace(context: Context, change: &HookArguments) -> Result<Context, Failure> {
+async fn check_filter_namespace(context: Context, change: &WebhookOptions) -> Result<Context, Failure> {
     let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
     context.check_namespaces(id.as_slice()).await
 }
 
 /// Returns the request parameters for the arguments that were given.
-fn request_params(change: &HookArguments) -> Vec<(&'static str, String)> {
-    let HookArguments {
+fn request_params(change: &WebhookOptions) -> Vec<(&'static str, String)> {
+    let WebhookOptions {
         name,
         form,
         language,
@@ -146,7 +146,7 @@ async fn list(mut context: Context) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-async fn add(mut context: Context, url: &str, change: &HookArguments) -> CommandResult {
+async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> CommandResult {
     context.confirm_write("add a webhook")?;
     let params = [vec![("url", url.to_owned())], request_params(change)].concat();
     let created = context
@@ -184,7 +184,7 @@ async fn send_webhook_change(
     Ok(Output::success(context.json, format!("{done} webhook {number}")))
 }
 
-async fn test(mut context: Context, number: u32) -> CommandResult {
+async fn send_test_message(mut context: Context, number: u32) -> CommandResult {
     let number = number.to_string();
     let path = format!("{WEBHOOKS_API_PATH}/test");
     let answered = context

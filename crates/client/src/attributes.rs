@@ -188,7 +188,7 @@ impl Attributes {
     }
 
     /// User-facing names of the attributes that differ.
-    pub fn differences(&self, other: &Attributes) -> Vec<&'static str> {
+    pub fn differing_attribute_names(&self, other: &Attributes) -> Vec<&'static str> {
         let Attributes {
             kind,
             description,

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::limits::DataKeyTransport;
 use super::transport::ApiRequest;
 use super::{
-    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, Key, Result, first_field_as_string,
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, ResourceKey, Result, first_field_as_string,
     is_cipher_data_id,
 };
 use domain::model::Md5;
@@ -27,7 +27,7 @@ pub struct Config {
     #[serde(flatten)]
     pub attributes: Attributes,
     /// Whether the server decrypted the content. If so, the MD5 is still that of the ciphertext, and there is no data
-    /// key. See [`Client::with_ciphertext`].
+    /// key. See [`Client::fetch_stored_form`].
     #[serde(skip)]
     pub is_decrypted: bool,
 }
@@ -83,7 +83,7 @@ pub struct NewConfig<'a> {
     pub condition: Condition<'a>,
 }
 
-pub(super) fn v3_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v3_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -91,7 +91,7 @@ pub(super) fn v3_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<
     ]
 }
 
-pub(super) fn v1_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v1_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty ID for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
@@ -102,7 +102,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
+    pub async fn get_config(&mut self, key: ResourceKey<'_>) -> Result<Option<Config>> {
         let found = match self
             .request_v3(Method::GET, "/v3/admin/cs/config", &v3_config_params(key))
             .await
@@ -133,7 +133,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Conflict`] if the current version is not the expected one. Also fails if the server rejects the
     /// request or does not respond.
-    pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
+    pub async fn publish(&mut self, key: ResourceKey<'_>, new: NewConfig<'_>) -> Result<()> {
         let condition = new.condition.cas_md5_header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));
@@ -198,8 +198,8 @@ impl Client {
     }
 
     /// Checks that the config's current version meets the precondition.
-    async fn check_precondition(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
-        if condition == Condition::Any || condition.is_satisfied_by(self.config(key).await?.as_ref()) {
+    async fn check_precondition(&mut self, key: ResourceKey<'_>, condition: Condition<'_>) -> Result<()> {
+        if condition == Condition::Any || condition.is_satisfied_by(self.get_config(key).await?.as_ref()) {
             return Ok(());
         }
         Err(ClientError::Conflict(
@@ -211,7 +211,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
+    pub async fn delete_config(&mut self, key: ResourceKey<'_>) -> Result<()> {
         let done = self
             .request_v3(Method::DELETE, "/v3/admin/cs/config", &v3_config_params(key))
             .await?;

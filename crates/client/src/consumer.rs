@@ -6,12 +6,12 @@ use http::Method;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Client, ClientError, FullInstance, Key, Product, Result, first_field_as_string};
+use super::{Client, ClientError, FullInstance, ResourceKey, Product, Result, first_field_as_string};
 use domain::model::Md5;
 
 /// A config as an application receives it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum ConsumedConfig {
+pub enum SdkConfigRead {
     /// The config does not exist.
     Missing,
     /// This machine receives a gray version of the config, so the stable version is unknown.
@@ -25,7 +25,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn consume_service(&mut self, key: Key<'_>, product: Product) -> Result<Vec<FullInstance>> {
+    pub async fn get_instances_as_sdk(&mut self, key: ResourceKey<'_>, product: Product) -> Result<Vec<FullInstance>> {
         let (namespace, group, name) = key;
         let grouped = format!("{group}@@{name}");
         let params = [("namespaceId", namespace), ("serviceName", &grouped)];
@@ -60,19 +60,19 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn consume_config(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
-        match self.consume_existing_config(key).await {
-            Err(ClientError::NotFound(_)) => Ok(ConsumedConfig::Missing),
+    pub async fn get_config_as_sdk(&mut self, key: ResourceKey<'_>) -> Result<SdkConfigRead> {
+        match self.get_existing_config_as_sdk(key).await {
+            Err(ClientError::NotFound(_)) => Ok(SdkConfigRead::Missing),
             found => found,
         }
     }
 
-    async fn consume_existing_config(&mut self, key: Key<'_>) -> Result<ConsumedConfig> {
+    async fn get_existing_config_as_sdk(&mut self, key: ResourceKey<'_>) -> Result<SdkConfigRead> {
         let of = |is_variant: bool, content: &[u8], named: &str| {
             let md5 = Md5::of(content);
             match is_variant {
-                true => ConsumedConfig::Gray,
-                false => ConsumedConfig::Content([md5, Md5::from_hex(named).unwrap_or(md5)]),
+                true => SdkConfigRead::Gray,
+                false => SdkConfigRead::Content([md5, Md5::from_hex(named).unwrap_or(md5)]),
             }
         };
         if let Some(found) = self

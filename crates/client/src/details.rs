@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::{Value, json};
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Client, ClientError, Config, Key, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, Config, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 
 /// A gray version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -39,7 +39,7 @@ fn parse_beta_version(row: &Value) -> Option<RemoteGrayVersion> {
 
 /// A list of users, of roles or of permissions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum AccessList {
+pub enum AuthListKind {
     /// User names and password hashes.
     Users,
     /// Roles of users.
@@ -48,12 +48,12 @@ pub enum AccessList {
     Permissions,
 }
 
-impl AccessList {
+impl AuthListKind {
     fn v3_and_v1_paths(self) -> (&'static str, &'static str) {
         match self {
-            AccessList::Users => ("/v3/auth/user/list", "/v1/auth/users"),
-            AccessList::Roles => ("/v3/auth/role/list", "/v1/auth/roles"),
-            AccessList::Permissions => ("/v3/auth/permission/list", "/v1/auth/permissions"),
+            AuthListKind::Users => ("/v3/auth/user/list", "/v1/auth/users"),
+            AuthListKind::Roles => ("/v3/auth/role/list", "/v1/auth/roles"),
+            AuthListKind::Permissions => ("/v3/auth/permission/list", "/v1/auth/permissions"),
         }
     }
 }
@@ -63,7 +63,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn list_gray_versions(&mut self, key: Key<'_>) -> Result<Vec<RemoteGrayVersion>> {
+    pub async fn list_gray_versions(&mut self, key: ResourceKey<'_>) -> Result<Vec<RemoteGrayVersion>> {
         for path in ["/v3/admin/cs/config/gray", "/v3/admin/cs/config/beta"] {
             match self.request_v3(Method::GET, path, &v3_config_params(key)).await {
                 Ok(Some(Value::Array(rows))) => {
@@ -108,7 +108,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not have the list, rejects the request or does not respond.
-    pub async fn access_list(&mut self, list: AccessList) -> Result<Vec<Value>> {
+    pub async fn fetch_auth_list(&mut self, list: AuthListKind) -> Result<Vec<Value>> {
         let (modern, old) = list.v3_and_v1_paths();
         let mut found = Vec::new();
         for number in 1_u64.. {

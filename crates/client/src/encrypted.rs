@@ -10,7 +10,7 @@ use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQuery
 
 use super::configs::v3_config_params;
 use super::{
-    Client, ClientError, Config, ConnectionModule, Key, Result, SYNC_CLIENT_VERSION, WatchConnection,
+    Client, ClientError, Config, ConnectionModule, ResourceKey, Result, SYNC_CLIENT_VERSION, WatchConnection,
     error_responses, first_field_as_string, grpc_connection_error,
 };
 use domain::model::Md5;
@@ -43,7 +43,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
     /// since it was read.
-    pub async fn with_ciphertext(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
+    pub async fn fetch_stored_form(&mut self, key: ResourceKey<'_>, mut config: Config) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
         }
@@ -77,7 +77,7 @@ impl Client {
         ))
     }
 
-    async fn fetch_served_config(&mut self, key: Key<'_>) -> Result<ServedConfig> {
+    async fn fetch_served_config(&mut self, key: ResourceKey<'_>) -> Result<ServedConfig> {
         let path = "/v3/client/cs/config";
         if let Some(found) = self.request_v3(Method::GET, path, &v3_config_params(key)).await? {
             return Ok(ServedConfig {
@@ -107,7 +107,7 @@ impl Client {
     /// of a gray version.
     pub(super) async fn publish_over_grpc(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         content: &str,
         fields: &[(&str, &str)],
     ) -> Result<()> {
@@ -158,6 +158,6 @@ impl Client {
 }
 
 /// Converts a namespace ID to a Nacos 2 tenant, which is empty for the default namespace.
-fn tenant_id<'a>((namespace, ..): Key<'a>) -> &'a str {
+fn tenant_id<'a>((namespace, ..): ResourceKey<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -4,7 +4,7 @@ use http::Method;
 
 use super::configs::{require_true, v1_config_params, v3_config_params};
 use super::transport::ApiRequest;
-use super::{Attributes, Client, Key, Result};
+use super::{Attributes, Client, ResourceKey, Result};
 
 /// The clients that receive a gray version.
 #[derive(Clone, Copy, Debug)]
@@ -22,7 +22,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn publish_gray_version(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         audience: GrayReleaseTarget<'_>,
         content: &str,
         attributes: &Attributes,
@@ -71,7 +71,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn stop_beta(&mut self, key: Key<'_>) -> Result<()> {
+    pub async fn stop_beta(&mut self, key: ResourceKey<'_>) -> Result<()> {
         let path = "/v3/admin/cs/config/beta";
         let done = match self
             .request_v3(Method::DELETE, path, &v3_config_params(key))

@@ -9,7 +9,7 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Attributes, Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
+use super::{Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of rows per page.
 const HISTORY_PAGE_SIZE: usize = 100;
@@ -40,11 +40,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn history(&mut self, key: Key<'_>) -> Result<Vec<Version>> {
+    pub async fn fetch_config_history(&mut self, key: ResourceKey<'_>) -> Result<Vec<Version>> {
         Ok(self.history_page(key, 1).await?.0)
     }
 
-    async fn history_page(&mut self, key: Key<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
+    async fn history_page(&mut self, key: ResourceKey<'_>, number: usize) -> Result<(Vec<Version>, u64)> {
         let (number, size) = (number.to_string(), HISTORY_PAGE_SIZE.to_string());
         let page = [("pageNo", number.as_str()), ("pageSize", &size)];
         let params = [v3_config_params(key), page.to_vec()].concat();
@@ -76,19 +76,19 @@ impl Client {
     ///
     /// # Errors
     /// The version does not exist or belongs to a gray release, or the server rejects the request or does not respond.
-    pub async fn version(&mut self, key: Key<'_>, number: u64) -> Result<(String, Attributes)> {
-        let row = self.history_row(key, number).await?;
+    pub async fn fetch_history_version(&mut self, key: ResourceKey<'_>, number: u64) -> Result<(String, Attributes)> {
+        let row = self.fetch_history_row(key, number).await?;
         if first_field_as_string(&row, &["publishType"]) == "gray" {
             let reason = format!("version {number} belongs to a gray release; view it in the console");
             return Err(ClientError::Refused(reason));
         }
         if first_field_as_string(&row, &["opType"]).trim() != "U" {
-            return Ok(content_and_attributes(&row));
+            return Ok(parse_history_content(&row));
         }
         // Read the config first: a concurrent change then has a history row, which provides the content.
-        let current = self.config(key).await?;
-        if let Some(next) = self.next_version(key, number).await? {
-            return Ok(content_and_attributes(&self.history_row(key, next).await?));
+        let current = self.get_config(key).await?;
+        if let Some(next) = self.next_history_id(key, number).await? {
+            return Ok(parse_history_content(&self.fetch_history_row(key, next).await?));
         }
         let current = current.map(|config| (config.content, config.attributes));
         current.ok_or_else(|| ClientError::NotFound("the config was deleted concurrently".to_owned()))
@@ -98,10 +98,10 @@ impl Client {
     /// before.
     ///
     /// # Errors
-    /// There is no such change; otherwise as [`Client::history`].
+    /// There is no such change; otherwise as [`Client::fetch_config_history`].
     pub async fn content_before_change(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         change: &Version,
     ) -> Result<Option<(String, Attributes)>> {
         if change.operation == "I" {
@@ -109,13 +109,13 @@ impl Client {
         }
         let number = change.id.parse();
         let number = number.map_err(|_| ClientError::NotFound(format!("invalid version {}", change.id)))?;
-        Ok(Some(content_and_attributes(
-            &self.history_row(key, number).await?,
+        Ok(Some(parse_history_content(
+            &self.fetch_history_row(key, number).await?,
         )))
     }
 
     /// ID of the next entry in the config's history, skipping changes to gray versions.
-    async fn next_version(&mut self, key: Key<'_>, number: u64) -> Result<Option<u64>> {
+    async fn next_history_id(&mut self, key: ResourceKey<'_>, number: u64) -> Result<Option<u64>> {
         let (mut next, mut seen) = (None, 0);
         for page in 1.. {
             let (versions, total) = self.history_page(key, page).await?;
@@ -135,7 +135,7 @@ impl Client {
     }
 
     /// Fetches a config history row as the server stores it.
-    async fn history_row(&mut self, key: Key<'_>, number: u64) -> Result<Value> {
+    async fn fetch_history_row(&mut self, key: ResourceKey<'_>, number: u64) -> Result<Value> {
         let number = number.to_string();
         let params = [v3_config_params(key), vec![("nid", number.as_str())]].concat();
         let none = || ClientError::NotFound(format!("config version {number} not found"));
@@ -165,7 +165,7 @@ impl Client {
     }
 }
 
-fn content_and_attributes(row: &Value) -> (String, Attributes) {
+fn parse_history_content(row: &Value) -> (String, Attributes) {
     (
         first_field_as_string(row, &["content"]),
         Attributes::from_history_row(row),

@@ -117,7 +117,7 @@ impl AddressRule {
     }
 
     /// Allows all addresses, for servers that the user specified.
-    pub fn any() -> AddressRule {
+    pub fn allow_all() -> AddressRule {
         AddressRule::new(|_, _| true)
     }
 
@@ -155,7 +155,7 @@ impl Route {
             url,
             tls: None,
             proxy: None,
-            rule: AddressRule::any(),
+            rule: AddressRule::allow_all(),
             limits: Limits::default(),
         }
     }

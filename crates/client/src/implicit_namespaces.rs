@@ -50,7 +50,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
+    pub async fn find_implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
         let mut ids = NamespaceIdSet(created.iter().map(|one| one.id.clone()).collect());
         let searches = if self.is_rnacos().await? {
             vec![self.collect_rnacos_namespaces(&mut ids).await]
@@ -94,7 +94,7 @@ impl Client {
         ids: &mut NamespaceIdSet,
     ) -> Result<()> {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
-        let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
+        let (_, total) = self.fetch_config_page(("*", "", ""), &page("1", "1")).await?;
         let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
         // Nacos counts configs with SQL's LIKE, for which `_` is any character. Such counts may include other
         // namespaces.
@@ -109,7 +109,7 @@ impl Client {
                 ("pageNo", &*number),
                 ("pageSize", CONFIG_SEARCH_PAGE_SIZE),
             ];
-            let (rows, _) = self.page_of_configs(("*", "", ""), &page).await?;
+            let (rows, _) = self.fetch_config_page(("*", "", ""), &page).await?;
             for row in &rows {
                 ids.add(&first_field_as_string(row, &["namespaceId", "tenant"]))?;
             }
@@ -131,7 +131,7 @@ impl Client {
             .await?;
         let clients = clients.as_ref().and_then(Value::as_array);
         let clients = clients.map(Vec::as_slice).unwrap_or_default();
-        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.has_no_other_services(ids).await? {
+        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.covers_all_services(ids).await? {
             return Ok(());
         }
         for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
@@ -154,7 +154,7 @@ impl Client {
     }
 
     /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
-    async fn has_no_other_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
+    async fn covers_all_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
         let params = [("onlyStatus", "false")];
         let metrics = self
             .request_v3(Method::GET, "/v3/admin/ns/ops/metrics", &params)

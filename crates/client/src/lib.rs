@@ -39,8 +39,8 @@ use tokio::time::Instant;
 pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::consumer::ConsumedConfig;
-pub use self::details::{AccessList, RemoteGrayVersion};
+pub use self::consumer::SdkConfigRead;
+pub use self::details::{AuthListKind, RemoteGrayVersion};
 pub use self::encrypted::is_cipher_data_id;
 pub use self::gray_versions::GrayReleaseTarget;
 pub use self::history::Version;
@@ -54,13 +54,13 @@ pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
-pub use self::registry_sync::{AllServices, ConnectedApplication, FullInstance};
+pub use self::registry_sync::{NamespaceServices, ConnectedApplication, FullInstance};
 pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
 pub use self::transport::{
-    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, nacos_url,
+    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, parse_nacos_url,
 };
 pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
@@ -108,7 +108,7 @@ fn grpc_connection_error(reason: &dyn std::fmt::Display) -> ClientError {
 pub type Result<T> = std::result::Result<T, ClientError>;
 
 /// Identifies a config or a service: namespace, group, and Data ID or name.
-pub type Key<'a> = (&'a str, &'a str, &'a str);
+pub type ResourceKey<'a> = (&'a str, &'a str, &'a str);
 
 /// A client for one server. A clone shares the credentials but has its own connection, so clones can send requests
 /// concurrently.
@@ -292,7 +292,7 @@ impl Client {
     ///
     /// # Errors
     /// The server is unhealthy or not ready, with the reason, or does not respond.
-    pub async fn health(&mut self, only_ready: bool) -> Result<()> {
+    pub async fn check_health(&mut self, only_ready: bool) -> Result<()> {
         let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
             .request_v3(Method::GET, "/v3/admin/core/state/readiness", &probe)
@@ -308,7 +308,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
+    pub async fn request_streamed(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
@@ -356,7 +356,7 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::request_extension`].
-    pub async fn extension_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
+    pub async fn fetch_all_extension_pages(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();

@@ -119,7 +119,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn denied_writes(
+    pub async fn find_unwritable_configs(
         &mut self,
         namespace: &str,
         configs: &[(&str, &str)],
@@ -196,7 +196,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn limits(&mut self) -> Result<Limits> {
+    pub async fn fetch_limits(&mut self) -> Result<Limits> {
         let state = self.fetch_server_state().await?;
         let version = first_field_as_string(&state, &["version"]);
         // r-nacos, which reports no version, has no limits. rnacos has higher limits for configs that are copied from

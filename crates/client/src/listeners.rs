@@ -5,7 +5,7 @@ use serde::Deserialize;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Client, ClientError, Key, Result};
+use super::{Client, ClientError, ResourceKey, Result};
 
 /// The clients that listen to a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize, serde::Serialize)]
@@ -40,7 +40,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn listeners(&mut self, key: Key<'_>) -> Result<Listeners> {
+    pub async fn list_config_listeners(&mut self, key: ResourceKey<'_>) -> Result<Listeners> {
         // Only rnacos has this route. Nacos returns addresses, so clients that share an address appear as one.
         let path = "/v3/admin/cs/config/listener/clients";
         if let Ok(Some(found)) = self
@@ -66,7 +66,7 @@ impl Client {
             }
         };
         let md5 = self
-            .config(key)
+            .get_config(key)
             .await?
             .map(|config| config.md5)
             .unwrap_or_default();

@@ -8,7 +8,7 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Attributes, Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
+use super::{Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 use domain::model::{Md5, Md5Hex};
 
 /// Number of rows per page.
@@ -27,7 +27,7 @@ pub struct ListedConfig {
     /// Data ID of the config.
     pub data_id: SmolStr,
     /// MD5 of the config's content. `None` if the server does not return it.
-    #[serde(serialize_with = "write_md5")]
+    #[serde(serialize_with = "serialize_md5")]
     pub md5: Option<Md5Hex>,
     /// Name of the config type.
     pub kind: SmolStr,
@@ -49,7 +49,7 @@ struct CompactListRow(
     SmolStr,
     SmolStr,
     SmolStr,
-    #[serde(deserialize_with = "read_md5")] Option<Md5Hex>,
+    #[serde(deserialize_with = "deserialize_md5")] Option<Md5Hex>,
     #[serde(default)] Option<Value>,
 );
 
@@ -65,11 +65,11 @@ impl From<CompactListRow> for ListedConfig {
     }
 }
 
-fn read_md5<'de, D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Option<Md5Hex>, D::Error> {
+fn deserialize_md5<'de, D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Option<Md5Hex>, D::Error> {
     <&str>::deserialize(deserializer).map(parse_md5_hex)
 }
 
-fn write_md5<S: Serializer>(md5: &Option<Md5Hex>, serializer: S) -> std::result::Result<S::Ok, S::Error> {
+fn serialize_md5<S: Serializer>(md5: &Option<Md5Hex>, serializer: S) -> std::result::Result<S::Ok, S::Error> {
     serializer.serialize_str(md5.as_ref().map_or("", Md5Hex::as_str))
 }
 
@@ -133,7 +133,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn config_count(&mut self, namespace: &str) -> Result<u64> {
         let page = [("search", "blur"), ("pageNo", "1"), ("pageSize", "1")];
-        let (_, total) = self.page_of_configs((namespace, "", ""), &page).await?;
+        let (_, total) = self.fetch_config_page((namespace, "", ""), &page).await?;
         Ok(total)
     }
 
@@ -148,7 +148,7 @@ impl Client {
     ) -> Result<Option<ListedConfig>> {
         let number = (position + 1).to_string();
         let page = [("search", "blur"), ("pageNo", number.as_str()), ("pageSize", "1")];
-        let (rows, _) = self.page_of_configs((namespace, "", ""), &page).await?;
+        let (rows, _) = self.fetch_config_page((namespace, "", ""), &page).await?;
         Ok(rows.first().map(parse_listed_config))
     }
 
@@ -162,7 +162,7 @@ impl Client {
 
     async fn list_configs(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         option: Option<&'static str>,
     ) -> Result<Vec<ListedConfig>> {
         if let Some(found) = self.fetch_compact_list(key, option).await? {
@@ -177,7 +177,7 @@ impl Client {
                 ("pageNo", number.as_str()),
                 ("pageSize", &size),
             ];
-            let (items, total) = self.page_of_configs(key, &page).await?;
+            let (items, total) = self.fetch_config_page(key, &page).await?;
             // Nacos searches with SQL's LIKE, so the list of `test_env` also has the configs of `test-env`.
             let is_other = |row: &&Value| {
                 let id = first_field_as_string(row, &["namespaceId", "tenant"]);
@@ -193,9 +193,9 @@ impl Client {
     }
 
     /// Fetches one page of the config list. Returns its rows and the total number of configs.
-    pub(super) async fn page_of_configs(
+    pub(super) async fn fetch_config_page(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         page: &[(&'static str, &str)],
     ) -> Result<(Vec<Value>, u64)> {
         let params = [&v3_config_params(key)[..], page].concat();
@@ -217,7 +217,7 @@ impl Client {
     /// then report the reason.
     async fn fetch_compact_list(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         option: Option<&'static str>,
     ) -> Result<Option<Vec<ListedConfig>>> {
         if self.is_v1_only {
@@ -230,7 +230,7 @@ impl Client {
             return Ok(None);
         };
         let (mut found, mut received, mut bytes) = (Vec::new(), Vec::new(), 0);
-        while let Some(part) = lines.next().await? {
+        while let Some(part) = lines.next_chunk().await? {
             bytes += part.len();
             if bytes > COMPACT_LIST_BYTES_MAX {
                 return Err(ClientError::Refused("the list of configs is too long".to_owned()));

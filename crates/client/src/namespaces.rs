@@ -81,7 +81,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn rename_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn update_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let modern = [
             ("namespaceId", id),
             ("namespaceName", name),
@@ -109,7 +109,7 @@ impl Client {
     ///
     /// # Errors
     /// The namespace already exists, or the server rejects the request or does not respond.
-    pub async fn add_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn create_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let params = [
             ("customNamespaceId", id),
             ("namespaceId", id),

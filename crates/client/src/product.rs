@@ -29,7 +29,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn product(&mut self) -> Result<Product> {
+    pub async fn detect_product(&mut self) -> Result<Product> {
         let version = self.server_version().await?;
         Ok(match version.split('.').next() {
             Some("0") => Product::Own,

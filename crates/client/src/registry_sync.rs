@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Product, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, ResourceKey, Product, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of services per page. The response includes their instances.
 const SERVICES_PER_PAGE: usize = 200;
@@ -41,7 +41,7 @@ pub struct FullInstance {
     /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: bool,
     /// Whether the instance is removed when its client disconnects. `None` if the list omits this; see
-    /// [`Client::is_ephemeral`].
+    /// [`Client::probe_service_ephemeral`].
     pub ephemeral: Option<bool>,
     /// Whether the instance is mirrored from a remote registry. Only rnacos reports this.
     pub is_copy: bool,
@@ -98,7 +98,7 @@ impl FullInstance {
 
 /// All services and instances registered in a namespace.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct AllServices {
+pub struct NamespaceServices {
     /// Group and name of each service, including those without instances.
     pub names: BTreeSet<(String, String)>,
     /// The instances of all services.
@@ -157,7 +157,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects a request or does not respond. Partial results are never returned.
-    pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<AllServices> {
+    pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<NamespaceServices> {
         self.services_matching_regex((namespace, "", ""), product).await
     }
 
@@ -167,7 +167,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn all_service_instances(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         product: Product,
     ) -> Result<Vec<FullInstance>> {
         let (namespace, group, service) = key;
@@ -210,9 +210,9 @@ impl Client {
     /// The services whose group and name match these regular expressions.
     async fn services_matching_regex(
         &mut self,
-        (namespace, group, service): Key<'_>,
+        (namespace, group, service): ResourceKey<'_>,
         product: Product,
-    ) -> Result<AllServices> {
+    ) -> Result<NamespaceServices> {
         let size = SERVICES_PER_PAGE.to_string();
         let (mut names, mut found, mut helpers) = (BTreeSet::new(), Vec::new(), Vec::new());
         // Nacos 1 counts the pages of this list from 0.
@@ -269,7 +269,7 @@ impl Client {
                 break;
             }
         }
-        Ok(AllServices {
+        Ok(NamespaceServices {
             names,
             instances: found,
         })
@@ -293,7 +293,7 @@ impl Client {
     }
 
     /// Fetches the instances of one service, for servers whose service lists do not include instances.
-    async fn instances_of_service(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<Value>> {
+    async fn instances_of_service(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
             ("groupName", group),
@@ -333,7 +333,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn is_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
+    pub async fn probe_service_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
         let params = [
             ("namespaceId", namespace),
             ("serviceName", &one.grouped_service_name()),
@@ -358,7 +358,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn register_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::POST, "/v3/client/ns/instance", namespace, one)
+        self.send_instance_request(Method::POST, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
@@ -367,7 +367,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn deregister_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::DELETE, "/v3/client/ns/instance", namespace, one)
+        self.send_instance_request(Method::DELETE, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
@@ -376,7 +376,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn update_registered_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::PUT, "/v3/admin/ns/instance", namespace, one)
+        self.send_instance_request(Method::PUT, "/v3/admin/ns/instance", namespace, one)
             .await
     }
 
@@ -413,7 +413,7 @@ impl Client {
         Ok(())
     }
 
-    async fn send_instance(
+    async fn send_instance_request(
         &mut self,
         verb: Method,
         path: &str,
@@ -537,7 +537,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn service_subscribers(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
+    pub async fn service_subscribers(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<String>> {
         let page = [
             ("namespaceId", namespace),
             ("pageNo", "1"),

@@ -127,7 +127,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request, in which case nothing was changed, or does not respond.
-    pub async fn release(
+    pub async fn publish_release(
         &mut self,
         namespace: &str,
         changes: &[ConfigChange<'_>],
@@ -152,7 +152,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn undo(
+    pub async fn revert_releases(
         &mut self,
         namespace: Option<&str>,
         undo: UndoTarget<'_>,

@@ -65,7 +65,7 @@ impl Client {
         if self.is_v1_only || lacking.contains(&self.transport.send_api_request(asked).await?.status) {
             return Ok(None);
         }
-        let rows = self.extension_list(&list, &[namespace]).await?;
+        let rows = self.fetch_all_extension_pages(&list, &[namespace]).await?;
         Ok(Some(
             rows.iter()
                 .map(|row| first_field_as_string(row, &["promptKey", "name"]))
@@ -168,8 +168,8 @@ impl Client {
     /// # Errors
     /// The file is too large, or the server rejects the request or does not respond.
     pub async fn download_skill_zip(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Bytes> {
-        let (mut response, mut packed) = (self.stream(path, params).await?, Vec::new());
-        while let Some(part) = response.next().await? {
+        let (mut response, mut packed) = (self.request_streamed(path, params).await?, Vec::new());
+        while let Some(part) = response.next_chunk().await? {
             packed.extend_from_slice(&part);
             if packed.len() > skill::ZIP_BYTES_MAX {
                 return Err(ClientError::Refused(skill::InvalidSkill::TooLarge.to_string()));
@@ -211,14 +211,14 @@ impl Client {
             ("variables", &variables),
         ];
         let verb = if replaces { Method::PUT } else { Method::POST };
-        self.change_resource(copy, verb, "/draft", &params).await
+        self.update_ai_resource(copy, verb, "/draft", &params).await
     }
 
     /// Sends a request that updates a prompt or skill. `end` is the suffix of the route's path.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn change_resource(
+    pub async fn update_ai_resource(
         &mut self,
         of: &ExportedAiVersion,
         verb: Method,

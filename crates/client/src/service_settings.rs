@@ -6,7 +6,7 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Result, first_field_as_string};
+use super::{Client, ClientError, ResourceKey, Result, first_field_as_string};
 
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -162,7 +162,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
+    pub async fn service_settings(&mut self, key: ResourceKey<'_>) -> Result<Option<ServiceSettings>> {
         let params = super::services::service_params(key);
         let found = match self
             .request_v3(Method::GET, "/v3/admin/ns/service", &params)
@@ -189,7 +189,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn is_ephemeral_service(&mut self, key: Key<'_>) -> Result<Option<bool>> {
+    pub async fn is_ephemeral_service(&mut self, key: ResourceKey<'_>) -> Result<Option<bool>> {
         match self
             .request_v1_json(
                 Method::GET,

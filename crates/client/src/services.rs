@@ -6,7 +6,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 use domain::model::address;
 
 /// Maximum number of instances changed with one request.
@@ -84,7 +84,7 @@ pub struct ServiceInstance {
     row: Value,
 }
 
-pub(super) fn service_params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn service_params<'a>((namespace, group, name): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -149,7 +149,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
+    pub async fn instances(&mut self, key: ResourceKey<'_>) -> Result<Vec<Instance>> {
         let Some(clusters) = self.cluster_names(key).await? else {
             // r-nacos: this is the list for applications, which omits disabled instances.
             let response = self
@@ -177,7 +177,7 @@ impl Client {
 
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server
     /// does not report them.
-    async fn cluster_names(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
+    async fn cluster_names(&mut self, key: ResourceKey<'_>) -> Result<Option<Vec<String>>> {
         match self.service_settings(key).await {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
             Ok(None) | Err(ClientError::Refused(_)) if self.is_v1_only => Ok(None),
@@ -192,7 +192,7 @@ impl Client {
         }
     }
 
-    async fn instances_in_cluster(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
+    async fn instances_in_cluster(&mut self, key: ResourceKey<'_>, cluster: &str) -> Result<Vec<Instance>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -228,9 +228,9 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn register(
+    pub async fn register_persistent(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         Address { ip, port }: Address<'_>,
         weight: &str,
         metadata: &str,
@@ -250,7 +250,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn deregister(&mut self, key: Key<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
+    pub async fn deregister_persistent(&mut self, key: ResourceKey<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there
             .iter()

@@ -49,7 +49,7 @@ pub enum ReadConsistency {
 }
 
 impl ReadConsistency {
-    fn parameter(self) -> Option<(&'static str, &'static str)> {
+    fn query_param_value(self) -> Option<(&'static str, &'static str)> {
         match self {
             ReadConsistency::Default => None,
             ReadConsistency::Linearizable | ReadConsistency::PreferLinearizable => {
@@ -100,8 +100,8 @@ impl StreamedResponse {
     ///
     /// # Errors
     /// The connection was interrupted.
-    pub async fn next(&mut self) -> Result<Option<Bytes>> {
-        Ok(self.body.next().await?)
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>> {
+        Ok(self.body.next_chunk().await?)
     }
 }
 
@@ -109,7 +109,7 @@ impl StreamedResponse {
 ///
 /// # Errors
 /// The string is not an HTTP URL.
-pub fn nacos_url(text: &str) -> crate::http::Result<Url> {
+pub fn parse_nacos_url(text: &str) -> crate::http::Result<Url> {
     Url::parse_with_port(text, 8848)
 }
 
@@ -137,7 +137,7 @@ impl Transport {
     /// # Errors
     /// The string is not an HTTP URL, or a TLS file is unreadable or invalid.
     pub fn new(url: &str, login: Credentials, files: &TlsFiles) -> Result<Transport> {
-        let url = nacos_url(url)?;
+        let url = parse_nacos_url(url)?;
         let tls = url.is_tls.then(|| Tls::new(files)).transpose()?;
         Transport::with_route(
             Route {
@@ -236,7 +236,7 @@ impl Transport {
         body: &Bytes,
     ) -> Result<HttpResponse> {
         let request = self
-            .with_token(Request::post(with_query(path, params)))
+            .add_token_headers(Request::post(path_with_query(path, params)))
             .header(CONTENT_TYPE, content_type)
             .body(body.clone());
         let request = request.map_err(|error| ClientError::Unreachable(error.to_string()))?;
@@ -385,7 +385,7 @@ impl Transport {
         Ok(self.http.stream(request).await?)
     }
 
-    fn with_token(&self, request: request::Builder) -> request::Builder {
+    fn add_token_headers(&self, request: request::Builder) -> request::Builder {
         let Some(token) = &self.token else {
             return request;
         };
@@ -408,11 +408,11 @@ impl Transport {
         } else {
             let consistency = self
                 .read_consistency
-                .parameter()
+                .query_param_value()
                 .filter(|_| *method == Method::GET);
-            with_query(path, &[params, consistency.as_slice()].concat())
+            path_with_query(path, &[params, consistency.as_slice()].concat())
         };
-        let mut request = self.with_token(Request::builder().method(method).uri(target));
+        let mut request = self.add_token_headers(Request::builder().method(method).uri(target));
         for (name, value) in headers {
             request = request.header(*name, *value);
         }
@@ -443,7 +443,7 @@ fn form_body(params: &[(&str, &str)]) -> String {
     fields.collect::<Vec<_>>().join("&")
 }
 
-fn with_query(path: &str, params: &[(&str, &str)]) -> String {
+fn path_with_query(path: &str, params: &[(&str, &str)]) -> String {
     if params.is_empty() {
         return path.to_owned();
     }

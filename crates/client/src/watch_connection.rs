@@ -24,7 +24,7 @@ use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::grpc::GrpcChannel;
-use super::{Client, ClientError, Instance, Key, Result, grpc_connection_error};
+use super::{Client, ClientError, Instance, ResourceKey, Result, grpc_connection_error};
 
 /// Client version that CLI commands send to the server.
 const CLI_CLIENT_VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
@@ -162,7 +162,7 @@ impl Client {
     ///
     /// # Errors
     /// The login failed.
-    pub async fn renew_login(&mut self, requester: &mut RequestSender) -> Result<()> {
+    pub async fn refresh_connection_token(&mut self, requester: &mut RequestSender) -> Result<()> {
         self.transport.token = None;
         self.transport.log_in().await?;
         requester.token = self.transport.token.clone().unwrap_or_default();
@@ -196,7 +196,7 @@ impl WatchConnection {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
+    pub async fn watch_config(&mut self, key: ResourceKey<'_>, md5: &str) -> Result<bool> {
         let changed = self.sender.watch_configs(&[(key, md5)]).await?;
         Ok(!changed.is_empty())
     }
@@ -205,7 +205,7 @@ impl WatchConnection {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
+    pub async fn watch_service(&mut self, key: ResourceKey<'_>) -> Result<Vec<Instance>> {
         self.sender.watch_service(key).await
     }
 
@@ -218,7 +218,7 @@ impl WatchConnection {
     ///
     /// # Errors
     /// The connection has ended, or the server asks the client to reconnect.
-    pub async fn next(&mut self) -> Result<ChangeNotification> {
+    pub async fn next_notification(&mut self) -> Result<ChangeNotification> {
         loop {
             let push = self.pushes.recv().await;
             let push = push.ok_or_else(|| grpc_connection_error(&"the stream was closed"))??;
@@ -280,7 +280,7 @@ impl RequestSender {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_configs(&mut self, configs: &[(Key<'_>, &str)]) -> Result<Vec<ConfigName>> {
+    pub async fn watch_configs(&mut self, configs: &[(ResourceKey<'_>, &str)]) -> Result<Vec<ConfigName>> {
         let asked = configs
             .iter()
             .map(|((namespace, group, data_id), md5)| ListenContext {
@@ -309,7 +309,7 @@ impl RequestSender {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_service(&mut self, (namespace, group, service): Key<'_>) -> Result<Vec<Instance>> {
+    pub async fn watch_service(&mut self, (namespace, group, service): ResourceKey<'_>) -> Result<Vec<Instance>> {
         let asked = SubscribeServiceRequest {
             namespace: namespace.into(),
             group_name: group.into(),

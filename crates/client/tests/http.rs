@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::http::{AddressRule, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
-use client::nacos_url;
+use client::parse_nacos_url;
 use http::Request;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -63,21 +63,21 @@ async fn start_test_server(response: fn(&str) -> String) -> (SocketAddr, Arc<Ato
     (at, count)
 }
 
-fn route(at: SocketAddr) -> Route {
+fn direct_route(at: SocketAddr) -> Route {
     Route::direct(Url::parse(&format!("http://{at}/nacos/")).expect("a URL"))
 }
 
-fn get(path: &str) -> Request<Bytes> {
+fn get_request(path: &str) -> Request<Bytes> {
     Request::get(path).body(Bytes::new()).expect("a request")
 }
 
 #[tokio::test]
 async fn connection_is_reused_and_replaced_when_closed() {
     let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
-    let mut client = HttpClient::new(route(at)).expect("a client");
+    let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
             "hello"
         );
     }
@@ -85,10 +85,10 @@ async fn connection_is_reused_and_replaced_when_closed() {
 
     let (at, count) =
         start_test_server(|_| HELLO_RESPONSE.replace("\r\n\r\n", "\r\nconnection: gone\r\n\r\n")).await;
-    let mut client = HttpClient::new(route(at)).expect("a client");
+    let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
             "hello"
         );
         tokio::task::yield_now().await;
@@ -104,9 +104,9 @@ async fn prefix_and_host_are_added_and_redirects_not_followed() {
         "HTTP/1.1 302 Found\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n".to_owned()
     })
     .await;
-    let response = HttpClient::new(route(at))
+    let response = HttpClient::new(direct_route(at))
         .expect("a client")
-        .send_and_read(get("/v1?a=b"))
+        .send_and_read(get_request("/v1?a=b"))
         .await;
     assert_eq!(response.expect("an answer").status(), 302);
 }
@@ -116,7 +116,7 @@ async fn forbidden_address_is_not_contacted() {
     let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
     let guarded = Route {
         rule: AddressRule::new(|address, _| !address.is_loopback()),
-        ..route(at)
+        ..direct_route(at)
     };
     let proxied = Route {
         proxy: Some(guarded.url.clone()),
@@ -125,7 +125,7 @@ async fn forbidden_address_is_not_contacted() {
     for route in [guarded, proxied] {
         let rejected = HttpClient::new(route)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
         assert!(
             matches!(rejected, Err(HttpError::Forbidden { .. })),
@@ -143,15 +143,15 @@ async fn timeout_and_body_size_limit_are_enforced() {
         _ => HELLO_RESPONSE.to_owned(),
     })
     .await;
-    let mut route = route(at);
+    let mut route = direct_route(at);
     route.limits.response = Duration::from_millis(100);
     route.limits.body_bytes = 4;
     let mut client = HttpClient::new(route).expect("a client");
-    let large = client.send_and_read(get("/large")).await;
+    let large = client.send_and_read(get_request("/large")).await;
     assert_eq!(large.expect_err("too large"), HttpError::TooLarge(4));
-    let slow = client.send_and_read(get("/slow")).await;
+    let slow = client.send_and_read(get_request("/slow")).await;
     assert!(matches!(slow, Err(HttpError::Broken(_))), "{slow:?}");
-    let silent = client.send_and_read(get("/silent")).await;
+    let silent = client.send_and_read(get_request("/silent")).await;
     assert!(matches!(silent, Err(HttpError::NoResponse { .. })), "{silent:?}");
 }
 
@@ -171,11 +171,11 @@ async fn proxy_receives_absolute_url_and_credentials() {
     .await;
     let proxied = Route {
         proxy: Some(Url::parse(&format!("http://me:secret@{at}")).expect("a URL")),
-        ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
+        ..Route::direct(parse_nacos_url("http://nacos.test/nacos").expect("a URL"))
     };
     let response = HttpClient::new(proxied)
         .expect("a client")
-        .send_and_read(get("/v1"))
+        .send_and_read(get_request("/v1"))
         .await;
     assert_eq!(response.expect("an answer").body(), "hello");
 }
@@ -194,11 +194,11 @@ async fn proxy_login_is_retried_without_decoding() {
     for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
         let proxied = Route {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
-            ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
+            ..Route::direct(parse_nacos_url("http://nacos.test/nacos").expect("a URL"))
         };
         let response = HttpClient::new(proxied)
             .expect("a client")
-            .send_and_read(get("/v1"))
+            .send_and_read(get_request("/v1"))
             .await;
         assert_eq!(response.expect("an answer").status(), status, "{password}");
     }
@@ -217,7 +217,7 @@ fn echo_header_response(asked: &str, header: &str) -> String {
 }
 
 /// Accepts one TLS connection and responds to each request with its `Host` header.
-async fn tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
+async fn start_tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certificate.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder()
         .with_no_client_auth()
@@ -241,7 +241,7 @@ async fn tls_is_tunneled_through_proxy() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("ca.pem");
     std::fs::write(&file, certificate.cert.pem()).expect("a file");
-    let target = tls_server(certificate).await;
+    let target = start_tls_server(certificate).await;
     let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = proxy.local_addr().expect("an address");
     tokio::task::spawn(async move {
@@ -271,7 +271,7 @@ async fn tls_is_tunneled_through_proxy() {
     };
     let response = HttpClient::new(proxied)
         .expect("a client")
-        .send_and_read(get("/v1"))
+        .send_and_read(get_request("/v1"))
         .await;
     assert_eq!(response.expect("an answer").body(), "nacos.test");
 }
@@ -286,12 +286,12 @@ async fn host_header_omits_default_port() {
         ("http://[fd00::1%eth0]:81", "[fd00::1]:81"),
     ] {
         let proxied = Route {
-            proxy: Some(route(at).url),
+            proxy: Some(direct_route(at).url),
             ..Route::direct(Url::parse(url).expect("a URL"))
         };
         let response = HttpClient::new(proxied)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
         assert_eq!(response.expect("an answer").body(), host);
     }
@@ -355,14 +355,14 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
             ca_file: Some(file.clone()),
             ..TlsFiles::default()
         };
-        let at = tls_server(shown).await;
+        let at = start_tls_server(shown).await;
         let secured = Route {
             tls: Some(Tls::new(&files).expect("a certificate")),
             ..Route::direct(Url::parse(&format!("https://{at}")).expect("a URL"))
         };
         let response = HttpClient::new(secured)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
         match (response, rejection) {
             (Ok(_), None) => {}
@@ -381,7 +381,7 @@ fn only_nacos_urls_default_to_port_8848() {
         ("https://a.test", 443, 443),
         ("https://a.test:8848", 8848, 8848),
     ] {
-        assert_eq!(nacos_url(text).expect(text).port, of_nacos, "{text}");
+        assert_eq!(parse_nacos_url(text).expect(text).port, of_nacos, "{text}");
         assert_eq!(Url::parse(text).expect(text).port, of_others, "{text}");
     }
 }

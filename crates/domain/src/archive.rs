@@ -236,7 +236,7 @@ impl Archive {
             }
         }
         let unlisted_count = unrecognized.len();
-        unrecognized.extend(manifest.remaining_paths());
+        unrecognized.extend(manifest.unmatched_paths());
         if configs.is_empty() {
             return Err(ArchiveError::Empty { unrecognized });
         }
@@ -260,7 +260,7 @@ impl Archive {
 
     /// Splits [`Archive::unrecognized_entries`] into files that are not listed as configs, and listed configs
     /// whose files are missing.
-    pub fn unlisted_and_missing(&self) -> (&[String], &[String]) {
+    pub fn unlisted_and_missing_files(&self) -> (&[String], &[String]) {
         self.unrecognized
             .split_at_checked(self.unlisted_count)
             .unwrap_or_default()
@@ -270,7 +270,7 @@ impl Archive {
     ///
     /// # Errors
     /// The content is corrupt, larger than `bytes_max`, or not UTF-8.
-    pub fn config(
+    pub fn read_config(
         &mut self,
         position: usize,
         bytes_max: usize,

@@ -28,12 +28,12 @@ pub use change::{
     Authorship, ConfigChangeResult, ImportedChange, Publish, PublishPrecondition, Removal, VersionSelector,
 };
 pub use client_version::ClientConfigVersion;
-pub use entry::{ConfigId, Entry, EntryWithAuthor, HistoryPosition};
+pub use entry::{ConfigId, Entry, EntryWithAuthor, PackedHistoryRange};
 pub use gray::{
     Client, ClientLabels, Gray, GrayError, GrayRule, GrayVersions, LABEL_PRIORITY, RULE_VERSION, RuleKind,
 };
 pub(crate) use history::POSITION_BITS;
-pub use history::{ConfigHistoryRow, HistoryId, Operation, has_reason};
+pub use history::{ConfigHistoryRow, HistoryId, Operation, message_contains_reason};
 pub use search::{Pattern, Query, has_searchable_content};
 pub use store::{SelectedVersion, Store};
 pub use versions::ConfigVersionMd5s;

@@ -25,7 +25,7 @@ mod message;
 mod protocol;
 mod responsible_node;
 
-pub use message::{IncompleteData, Message, OriginDigest};
+pub use message::{IncompleteRegistryStatus, Message, OriginDigest};
 pub use protocol::{
     CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, DistroStats, GRACE_PERIOD_MS, OutgoingMessage,
 };

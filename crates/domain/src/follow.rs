@@ -43,7 +43,7 @@ mod three_way;
 
 pub use crate::naming::StoredInstance as Registered;
 pub use address::{
-    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
+    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, normalize_registry_address,
     reason_without_credentials,
 };
 pub use consistency::{DifferenceTracker, describe_difference};
@@ -57,12 +57,12 @@ pub use poll_interval::pause_after_comparison;
 pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
-pub use sync_base::{RegistryId, SyncBaseEntry, matching_registries};
+pub use sync_base::{RegistryId, LastSyncedEntry, matching_registries};
 pub use task::{
     SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,
 };
-pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
+pub use three_way::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
 
 #[cfg(test)]
 mod tests;

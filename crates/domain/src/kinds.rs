@@ -146,7 +146,7 @@ pub enum BackupInclusion {
 
 /// The part of an object kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SecretPart {
+pub enum SecretRedaction {
     /// No part is omitted. Secrets that users put into config content or metadata are not considered.
     None,
     /// Only the secret field that the string describes is omitted from each row.
@@ -213,7 +213,7 @@ impl StoredKind {
             Namespace => Tables(&[t::NAMESPACES]),
             Config => Tables(&[t::CONFIGS]),
             Variant => Tables(&[t::GRAY_VERSIONS]),
-            History => Tables(&[t::HISTORY_HEADS, t::HISTORY, t::HISTORY_DAYS]),
+            History => Tables(&[t::HISTORY_RANGES, t::HISTORY, t::HISTORY_DAYS]),
             McpServer => Groups(&[
                 mcp::MCP_SUMMARY_GROUP,
                 mcp::MCP_SERVER_GROUP,
@@ -240,9 +240,9 @@ impl StoredKind {
             Token => Tables(&[t::TOKENS]),
             LoginSetting => Tables(&[t::AUTH_SETTINGS]),
             SigningSecret => Prefix(&[t::AUTH_SETTINGS], "secret"),
-            Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
+            Audit => Tables(&[t::AUDIT_RANGE, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
-            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::SYNCED_INSTANCES]),
+            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::MIRRORED_INSTANCES]),
         }
     }
 
@@ -326,7 +326,7 @@ impl StoredKind {
     }
 
     /// Returns the webhook topic for changes to this object kind; `None` if they are not audited.
-    pub fn topic(self) -> Option<WebhookTopic> {
+    pub fn webhook_topic(self) -> Option<WebhookTopic> {
         match self {
             Config | Variant | McpServer | Agent => Some(WebhookTopic::Config),
             Proposal => Some(WebhookTopic::Proposal),
@@ -351,17 +351,17 @@ impl StoredKind {
     }
 
     /// Returns the part of this object kind that a backup without secrets omits.
-    pub fn secret_part(self) -> SecretPart {
+    pub fn secret_redaction(self) -> SecretRedaction {
         match self {
             // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
-            Token | SigningSecret | Webhook => SecretPart::Whole,
-            User => SecretPart::Part("password hash"),
-            Follow => SecretPart::Part("password"),
+            Token | SigningSecret | Webhook => SecretRedaction::Whole,
+            User => SecretRedaction::Part("password hash"),
+            Follow => SecretRedaction::Part("password"),
             // rnacos 0.3 wrote the credentials of a synced registry into change reasons.
-            History | Audit => SecretPart::Part("credentials of a synced registry"),
+            History | Audit => SecretRedaction::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretPart::None,
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretRedaction::None,
         }
     }
 

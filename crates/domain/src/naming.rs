@@ -3,7 +3,7 @@
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
 //! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
 //!   node that wrote it, plus a boot number that increases with each start of that node's registry.
-//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A
+//! - If several nodes report the same instance, readers see the record with the highest [`Timestamp`]. A
 //!   timestamp is the logical time of the client's operation. Nodes exchange their clock values and advance
 //!   to the highest one, so timestamps from different nodes are comparable.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
@@ -59,13 +59,13 @@ pub use operator_settings::{
 pub use publishers::Publisher;
 pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
-pub use replica::{Batch, BatchRejected, Delta, DropProgress};
+pub use replica::{Batch, BatchRejected, Delta, ReplicaRemovalProgress};
 pub use replicated::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
-pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
+pub use stamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
 pub use synced_instances::LocalInstances;
 #[cfg(test)]
-pub(crate) use synced_instances::merge_with_synced_instance;
+pub(crate) use synced_instances::merge_with_mirrored_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

@@ -118,7 +118,7 @@ impl AdmissionController {
     /// Replaces the limits. Client usage is preserved for the limits that remain.
     pub fn set_limits(&mut self, limits: Vec<(u32, Limit)>) {
         let parsed = limits.into_iter().filter_map(|(number, limit)| {
-            let network = limit.network().ok()?;
+            let network = limit.parse_subnet().ok()?;
             Some((number, network, limit))
         });
         let before = std::mem::replace(&mut self.limits, parsed.collect());
@@ -165,7 +165,7 @@ impl AdmissionController {
     }
 
     /// Charges a client an additional cost that depends on the response.
-    pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
+    pub fn charge_extra_cost(&mut self, client: Client, cost: u32, now: Duration) {
         self.fair_share.charge(client, cost, now);
     }
 

@@ -406,7 +406,7 @@ impl Proposal {
     ///
     /// # Errors
     /// The proposal is finished, or has another revision.
-    pub fn check_open_revision(&self, revision: Option<u64>) -> Result<()> {
+    pub fn ensure_open_at_revision(&self, revision: Option<u64>) -> Result<()> {
         if self.phase != ProposalStatus::Open {
             return Err(ProposalError::Ended);
         }
@@ -479,7 +479,7 @@ impl Proposal {
     }
 
     /// Closes the proposal because it has stayed outdated.
-    pub fn close(&mut self, who: Actor<'_>) {
+    pub fn close_as_outdated(&mut self, who: Actor<'_>) {
         self.finish(ProposalStatus::Withdrawn, who);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }

@@ -156,11 +156,11 @@ pub fn publish_time_skew_ms() -> i64 {
 
 /// Does nothing, because this build has no injected Raft bugs.
 #[cfg(not(feature = "seeded-bugs"))]
-pub const fn enable_in_raft(_config: &mut raft::Config) {}
+pub const fn inject_raft_bug(_config: &mut raft::Config) {}
 
 /// Enables the injected Raft bug that `SEEDED_BUG` selects, if any.
 #[cfg(feature = "seeded-bugs")]
-pub fn enable_in_raft(config: &mut raft::Config) {
+pub fn inject_raft_bug(config: &mut raft::Config) {
     let chosen = selected_bug();
     tracing::warn!(
         ?chosen,

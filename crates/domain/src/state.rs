@@ -51,20 +51,20 @@ use std::sync::Arc;
 use raft::{Configuration, Index, LogBase, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
-pub use apply::{AppliedCommand, AppliedRange, ApplyError, first_id};
+pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_index};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
-    ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
+    ProposalEdit, REMOVE_BATCH_MAX, HistoryRetentionBoundary,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
-pub use digest_history::{CHECKPOINT_INTERVAL, DigestPoint};
+pub use digest_history::{CHECKPOINT_INTERVAL, DigestAtIndex};
 pub use event::Event;
 pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
-pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
+pub use reader::{AuditRows, HistoryTrimEstimate, ReadError, Reader};
 pub use rows::{LAYOUT, RowError};
 
 use crate::model::NamespaceId;
@@ -176,7 +176,7 @@ impl State {
     pub fn open_with_max_level(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
         let loaded = LoadedState::read(&tables, supported)?;
         let applied = tables.applied_position();
-        let point = DigestPoint::new(applied, loaded.digest);
+        let point = DigestAtIndex::new(applied, loaded.digest);
         let reader = Arc::new(Reader::new(tables.clone(), loaded.view, point, loaded.level));
         reader.set_rules_and_proposals(&loaded.rules, &loaded.proposals);
         let state = State {
@@ -206,7 +206,7 @@ impl State {
 
     /// The membership as of the last applied entry; empty before the first membership entry. A snapshot of
     /// the tables must contain it.
-    pub fn configuration(&self) -> Configuration {
+    pub fn raft_configuration(&self) -> Configuration {
         self.membership
             .as_ref()
             .map(|(_, configuration)| configuration.clone())
@@ -292,8 +292,8 @@ impl State {
         self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         self.locks = loaded.locks;
         self.trim_from = apply::TrimCursor::default();
-        let point = DigestPoint::new(self.applied, self.digest);
-        self.reader.replace(loaded.view, point, self.level);
+        let point = DigestAtIndex::new(self.applied, self.digest);
+        self.reader.replace_in_memory_state(loaded.view, point, self.level);
         Ok(())
     }
 }
@@ -321,7 +321,7 @@ impl LoadedState {
     fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
         let level = tables
             .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?
-            .map(rows::read_level)
+            .map(rows::read_feature_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
         // Checked first, because rows written at a higher level may not be readable.
@@ -337,10 +337,10 @@ impl LoadedState {
             .transpose()?;
         let sessions = LoadedState::read_sessions(tables)?;
         let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-        let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
+        let audit = audit.map(rows::audit::read_row_range).transpose()?.unwrap_or_default();
         let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
-        digest += Digest::of_level(level);
+        digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;
         digest += LoadedState::table_digest(rows::resource::AI_RESOURCES, tables)?;
         let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());

@@ -59,7 +59,7 @@ impl CountedConnection {
     /// The connection limit that applies to this connection on a port with the limit `max`.
     pub fn effective_limit(&self, max: usize) -> usize {
         if self.number <= HEADROOM_CONNECTIONS_PER_ADDRESS {
-            with_headroom(max)
+            limit_with_headroom(max)
         } else {
             max
         }
@@ -77,7 +77,7 @@ impl Drop for CountedConnection {
 }
 
 /// Returns the connection limit plus the 10% headroom for addresses with few connections.
-pub fn with_headroom(max: usize) -> usize {
+pub fn limit_with_headroom(max: usize) -> usize {
     max.saturating_add(max / 10)
 }
 

@@ -188,7 +188,7 @@ impl Backup {
     ///
     /// # Errors
     /// The directory is not empty, or there is not enough disk space.
-    pub fn check_target(&self, dir: &Path) -> Result<(), BackupError> {
+    pub fn check_restore_directory(&self, dir: &Path) -> Result<(), BackupError> {
         Ok(storage::backup::check_restore_target(dir, &self.file)?)
     }
 

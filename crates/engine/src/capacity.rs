@@ -94,7 +94,7 @@ impl Capacity {
     }
 
     /// Sets the memory used by all configs.
-    pub fn set_stored_bytes(&self, bytes: usize) {
+    pub fn set_config_bytes(&self, bytes: usize) {
         self.stored_bytes.store(bytes, Relaxed);
     }
 
@@ -128,7 +128,7 @@ impl Capacity {
 
     /// Memory used by config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes(&self, of: WatchKind) -> usize {
-        self.watch_counter(of).load(Relaxed)
+        self.watch_bytes_counter(of).load(Relaxed)
     }
 
     /// Remaining memory budget for config listeners or service subscriptions, depending on the kind.
@@ -140,12 +140,12 @@ impl Capacity {
 
     /// Counts the memory of new listeners or subscriptions against their budget.
     pub fn charge_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_counter(of).fetch_add(bytes, Relaxed);
+        self.watch_bytes_counter(of).fetch_add(bytes, Relaxed);
     }
 
     /// Releases the memory that was charged to removed watches.
     pub fn release_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_counter(of).fetch_sub(bytes, Relaxed);
+        self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
     }
 
     /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
@@ -166,7 +166,7 @@ impl Capacity {
         budget_for_memory(self.memory_bytes.saturating_sub(stored_bytes), percent)
     }
 
-    fn watch_counter(&self, of: WatchKind) -> &AtomicUsize {
+    fn watch_bytes_counter(&self, of: WatchKind) -> &AtomicUsize {
         match of {
             WatchKind::Configs => &self.listener_bytes,
             WatchKind::Services => &self.subscription_bytes,
@@ -215,7 +215,7 @@ mod tests {
         for memory_bytes in [4 * GIB, 24 * GIB, 1_024 * GIB] {
             let capacity = capacity_with_memory(memory_bytes);
             assert!(capacity.total_budget_bytes() < memory_bytes / 100 * 91);
-            capacity.set_stored_bytes(memory_bytes / 4);
+            capacity.set_config_bytes(memory_bytes / 4);
             assert!(capacity.total_budget_bytes() < memory_bytes);
         }
     }
@@ -244,7 +244,7 @@ mod tests {
     fn configs_reduce_budgets_but_not_configured_connection_limit() {
         let (derived, chosen) = (capacity_with_memory(24 * GIB), Capacity::new(24 * GIB, 500, 400));
         for capacity in [&derived, &chosen] {
-            capacity.set_stored_bytes(16 * GIB);
+            capacity.set_config_bytes(16 * GIB);
             assert_eq!(
                 capacity.registry_bytes_max(),
                 capacity_with_memory(8 * GIB).registry_bytes_max()

@@ -80,7 +80,7 @@ pub use server::{
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
-pub use wire::{DecodeError, EncodeError, accounted_size_bytes, decode, encode};
+pub use wire::{DecodeError, EncodeError, estimated_size_bytes, decode, encode};
 
 #[cfg(test)]
 mod tests;

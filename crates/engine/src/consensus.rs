@@ -20,7 +20,7 @@ mod ticks;
 mod transport;
 
 pub use handle::{Handle, ProposeError, ReadError};
-pub use node::{Node, NodeParts};
+pub use node::{Node, NodeParams};
 pub use queues::{Inbox, QueueLengths};
 pub use status::{Counts, NodeStatus};
 pub use transport::Transport;

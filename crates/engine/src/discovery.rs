@@ -37,7 +37,7 @@ pub mod wire;
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
 pub use network::DiscoveryLinkService;
 pub use node::{
-    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, ReadNamingRows, Readiness,
+    DisconnectClientsFn, Discovery, DiscoveryParams, DiscoveryStats, ReadNamingDataFn, Readiness,
     RegistryEventCallback,
 };
 pub use oversized::OVERSIZED_LIST_BYTES;

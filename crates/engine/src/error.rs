@@ -198,23 +198,23 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("cannot write /data/log: {source}; check the disk")]
-    struct CauseInMessage {
+    struct ErrorPrintingItsCause {
         source: std::io::Error,
     }
 
     #[derive(Debug, thiserror::Error)]
     #[error("the node cannot start")]
-    struct CauseOmitted(#[source] CauseInMessage);
+    struct ErrorOmittingItsCause(#[source] ErrorPrintingItsCause);
 
     #[test]
     fn cause_is_printed_once() {
-        let error = CauseInMessage {
+        let error = ErrorPrintingItsCause {
             source: std::io::Error::other("no space left"),
         };
         let text = "cannot write /data/log: no space left; check the disk";
         assert_eq!(with_causes(&error), text);
         assert_eq!(
-            with_causes(&CauseOmitted(error)),
+            with_causes(&ErrorOmittingItsCause(error)),
             format!("the node cannot start: {text}")
         );
     }

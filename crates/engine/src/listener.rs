@@ -54,12 +54,12 @@ pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
 use self::corked_stream::CorkedStream;
 use self::handshake_queue::HandshakeQueue;
-use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
+use crate::addresses::{ConnectionsByAddress, CountedConnection, limit_with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
 use crate::metrics::{GrpcMetrics, process};
-use crate::open_files::{FileDescriptorPermit, OpenFiles, Protocol};
+use crate::open_files::{FileDescriptorPermit, FileDescriptorBudget, Protocol};
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
 
@@ -110,7 +110,7 @@ impl Default for Limits {
 impl Limits {
     /// Number of connection slots, excluding the slots reserved for peers.
     fn regular_slot_count(&self) -> usize {
-        with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
+        limit_with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
 }
 
@@ -185,7 +185,7 @@ pub struct ListenerSettings {
     address: SocketAddr,
     limits: Limits,
     tls: Option<Arc<Tls>>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     capacity: Option<Arc<Capacity>>,
 }
 
@@ -195,7 +195,7 @@ pub struct Listener {
     local: SocketAddr,
     limits: Limits,
     tls: Option<Arc<Tls>>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     capacity: Option<Arc<Capacity>>,
 }
 
@@ -223,14 +223,14 @@ impl Listener {
             local,
             limits,
             tls: None,
-            files: OpenFiles::new(None),
+            files: FileDescriptorBudget::new(None),
             capacity: None,
         })
     }
 
     /// Shares the open file limit with other ports.
     #[must_use]
-    pub fn with_open_files(mut self, files: Arc<OpenFiles>) -> Listener {
+    pub fn with_open_files(mut self, files: Arc<FileDescriptorBudget>) -> Listener {
         self.files = files;
         self
     }
@@ -332,7 +332,7 @@ pub struct ListenerState {
     slots: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
     addresses: Arc<ConnectionsByAddress>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     /// The memory budget, which may allow fewer connections than `Limits::connections_max`.
     capacity: Option<Arc<Capacity>>,
     /// All open connections by ID. Their number is limited by the connection limit plus the slots reserved for peers.
@@ -386,7 +386,7 @@ impl ListenerState {
             slots: Arc::new(Semaphore::new(limits.regular_slot_count())),
             addresses: Arc::default(),
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
-            files: OpenFiles::new(None),
+            files: FileDescriptorBudget::new(None),
             capacity: None,
             connections: Mutex::default(),
             metrics,
@@ -406,7 +406,7 @@ impl ListenerState {
                 let accepted = self.drain_backlog(&tcp, &mut arrivals).await;
                 while let Some(AcceptedConnection { remote, .. }) = arrivals.pop_expired(clock::now()) {
                     self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
-                    self.log_violation(
+                    self.log_connection_failure(
                         remote,
                         "gRPC connection was rejected",
                         &"too many clients are connecting at the same time",
@@ -591,11 +591,11 @@ impl ListenerState {
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_violation(line.remote, "gRPC connection was closed before its first request", &error);
+                self.log_connection_failure(line.remote, "gRPC connection was closed before its first request", &error);
             }
             Err(_) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_violation(
+                self.log_connection_failure(
                     line.remote,
                     "gRPC connection was closed before its first request",
                     &"timed out waiting for data",
@@ -615,11 +615,11 @@ impl ListenerState {
         } else {
             self.files.rejection_message()
         };
-        self.log_violation(remote, "gRPC connection was rejected", &reason);
+        self.log_connection_failure(remote, "gRPC connection was rejected", &reason);
     }
 
     /// Logs a rejected or failed connection, at most once per minute for each address.
-    fn log_violation(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
+    fn log_connection_failure(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
         if let Some(silent) = self.violation_log_limiter.record(remote.ip(), clock::now()) {
             warn!(%remote, silent, "{what}: {reason}");
         }

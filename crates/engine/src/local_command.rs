@@ -179,7 +179,7 @@ impl LocalResponse {
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(dir: &Path) -> io::Result<Option<LocalResponse>> {
+    pub fn read_and_remove(dir: &Path) -> io::Result<Option<LocalResponse>> {
         let path = dir.join(RESPONSE_FILE);
         let Some(text) = read_if_exists(&path)? else {
             return Ok(None);
@@ -239,11 +239,11 @@ mod tests {
         let response = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
         response.write_response(&other, dir).unwrap();
-        assert_eq!(LocalResponse::take(dir).unwrap(), None);
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), None);
         response.write_response(&request, dir).unwrap();
         assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
-        assert_eq!(LocalResponse::take(dir).unwrap(), Some(response));
-        assert_eq!(LocalResponse::take(dir).unwrap(), None);
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), Some(response));
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), None);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Metrics of the server. [`names`] lists all of them, [`Page`] renders them as text, and [`Histogram`], [`HttpMetrics`],
+//! Metrics of the server. [`names`] lists all of them, [`MetricsWriter`] renders them as text, and [`Histogram`], [`HttpMetrics`],
 //! [`GrpcMetrics`] and [`ConfigPushMetrics`] hold the counters that are updated for each request.
 //!
 //! Log positions and queue lengths are not copied into metrics when they change. They are read from their owners when
@@ -15,7 +15,7 @@ mod render;
 
 pub use dns::{DnsMetrics, DnsOutcome};
 pub use grpc::{GrpcMetrics, PushOutcomeCounters};
-pub use histogram::{Buckets, Histogram};
+pub use histogram::{HistogramSnapshot, Histogram};
 pub use http::HttpMetrics;
 pub use push::{ConfigPushMetrics, NamingPushMetrics, PushStatistics};
-pub use render::{Label, Page};
+pub use render::{Label, MetricsWriter};

@@ -27,7 +27,7 @@ pub enum Protocol {
 
 /// Counts the open client connections.
 #[derive(Debug)]
-pub struct OpenFiles {
+pub struct FileDescriptorBudget {
     /// Open file limit of this process; `None` if unlimited.
     limit: Option<usize>,
     open: Mutex<OpenConnectionCounts>,
@@ -40,16 +40,16 @@ struct OpenConnectionCounts {
     grpc: usize,
 }
 
-impl OpenFiles {
+impl FileDescriptorBudget {
     /// Creates the connection budget from the open file limit of this process.
-    pub fn for_process() -> Arc<OpenFiles> {
+    pub fn for_process() -> Arc<FileDescriptorBudget> {
         let limit = crate::platform::open_files_max();
-        OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
+        FileDescriptorBudget::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 
     /// Creates the connection budget from this open file limit; `None` for unlimited.
-    pub fn new(limit: Option<usize>) -> Arc<OpenFiles> {
-        Arc::new(OpenFiles {
+    pub fn new(limit: Option<usize>) -> Arc<FileDescriptorBudget> {
+        Arc::new(FileDescriptorBudget {
             limit,
             open: Mutex::default(),
         })
@@ -107,7 +107,7 @@ impl OpenFiles {
 /// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
 pub struct FileDescriptorPermit {
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     protocol: Protocol,
 }
 
@@ -125,7 +125,7 @@ impl Drop for FileDescriptorPermit {
 mod tests {
     use super::*;
 
-    fn acquire_all_permits(files: &Arc<OpenFiles>, protocol: Protocol) -> Vec<FileDescriptorPermit> {
+    fn acquire_all_permits(files: &Arc<FileDescriptorBudget>, protocol: Protocol) -> Vec<FileDescriptorPermit> {
         std::iter::from_fn(|| files.try_acquire(protocol)).collect()
     }
 
@@ -133,7 +133,7 @@ mod tests {
     fn one_protocol_cannot_exhaust_file_descriptors() {
         for (limit, all, own) in [(1_024, 512, 64), (4_096, 3_072, 384), (65_536, 64_512, 1_024)] {
             for (greedy, other) in [(Protocol::Grpc, Protocol::Http), (Protocol::Http, Protocol::Grpc)] {
-                let files = OpenFiles::new(Some(limit));
+                let files = FileDescriptorBudget::new(Some(limit));
                 let greedy_ones = acquire_all_permits(&files, greedy);
                 assert_eq!(greedy_ones.len(), all - own, "with a limit of {limit}");
                 assert_eq!(files.connections_per_protocol_max(), all - own);
@@ -151,7 +151,7 @@ mod tests {
 
     #[test]
     fn closed_connections_release_permits() {
-        let files = OpenFiles::new(Some(64));
+        let files = FileDescriptorBudget::new(Some(64));
         let mut open = acquire_all_permits(&files, Protocol::Http);
         assert!(files.try_acquire(Protocol::Http).is_none());
         open.pop();
@@ -164,7 +164,7 @@ mod tests {
     #[test]
     fn tiny_and_absent_limits_do_not_panic() {
         for limit in [Some(0), Some(1), Some(2), None, Some(usize::MAX)] {
-            let files = OpenFiles::new(limit);
+            let files = FileDescriptorBudget::new(limit);
             let taken = files.try_acquire(Protocol::Http).is_some();
             assert_eq!(taken, limit != Some(0), "{limit:?}");
         }

@@ -24,7 +24,7 @@ mod schedule;
 
 pub use guard::AddressGuard;
 pub use prober::Prober;
-pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, ProbeRunner, ProbeRunnerParts, ReportHealthChanges};
+pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, ProbeRunner, ProbeRunnerParams, ReportHealthChanges};
 pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 
 #[cfg(test)]

@@ -18,8 +18,8 @@
 //! every later change finds the client registered.
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
-//! unacknowledged, [`RunningPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but whose config
-//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`NewClient`]
+//! unacknowledged, [`InFlightPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but whose config
+//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`ClientWithoutListeners`]
 //! is a client that has not registered its listeners yet.
 //!
 //! This module does not know which response a change requires for which client (`service::config::listen`), wire
@@ -43,18 +43,18 @@ mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
-pub use dirty_marks::{DirtyMarks, ItemSelection, MarkedItems};
+pub use dirty_marks::{DirtySet, ItemSelection, DirtyItems};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
-pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
+pub use listeners::{WatchIndex, Slot, WATCH_BYTES, WatchedName, WatcherId};
 pub use naming::{
-    NamingClientInfo, NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask,
+    NamingClientInfo, NamingPush, ClientSubscriptions, NamingWatcher, TooManySubscriptions, WatcherTask,
 };
-pub use new_clients::NewClient;
+pub use new_clients::ClientWithoutListeners;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
-pub use running_pushes::RunningPushes;
+pub use running_pushes::InFlightPushes;
 pub use storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
-pub use watch::Watch;
+pub use watch::ClientConfigWatches;

@@ -30,7 +30,7 @@ use tokio_rustls::server::TlsStream;
 use tracing::error;
 
 pub use self::key_pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
-use self::peer::AnyClientCertificate;
+use self::peer::AcceptAnyClientCertificate;
 pub use self::reloadable::Reloadable;
 use crate::clock;
 
@@ -71,7 +71,7 @@ impl Protocol {
 /// File name of the saved copy of the client CA certificates.
 const CLIENT_CA_COPY_NAME: &str = "clients";
 
-fn saved_copy_path(dir: &Path, name: &str) -> PathBuf {
+fn fallback_copy_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("certificate-{name}"))
 }
 
@@ -83,14 +83,14 @@ pub struct Tls {
     pair: Arc<Reloadable<CertificateKeyPair>>,
     clients: Option<Arc<Reloadable<ClientCaBundle>>>,
     /// Built from the current certificates, and rebuilt when they change.
-    configs: ArcSwap<Configs>,
+    configs: ArcSwap<RustlsConfigs>,
     /// Whether clients must use TLS.
     required: bool,
 }
 
 /// The rustls configurations, and the values from which they were built.
 #[derive(Debug)]
-struct Configs {
+struct RustlsConfigs {
     pair: Arc<CertificateKeyPair>,
     clients: Option<Arc<ClientCaBundle>>,
     /// Configuration for client connections.
@@ -139,7 +139,7 @@ impl Tls {
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], reason: &TlsError| {
-            let contents = saved_copies::load(&saved_copy_path(dir?, name), files)?;
+            let contents = saved_copies::load(&fallback_copy_path(dir?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {reason}");
             Some(contents)
         };
@@ -183,7 +183,7 @@ impl Tls {
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
-            configs: ArcSwap::from_pointee(Configs::from_certificates(pair.get(), authorities, protocol)?),
+            configs: ArcSwap::from_pointee(RustlsConfigs::from_certificates(pair.get(), authorities, protocol)?),
             files,
             protocol,
             pair,
@@ -267,12 +267,12 @@ impl Tls {
     /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
     pub fn save_copies(&self, dir: &Path) {
         saved_copies::store(
-            &saved_copy_path(dir, self.protocol.name()),
+            &fallback_copy_path(dir, self.protocol.name()),
             &self.pair.get().contents,
         );
         if let Some(clients) = &self.clients {
             saved_copies::store(
-                &saved_copy_path(dir, CLIENT_CA_COPY_NAME),
+                &fallback_copy_path(dir, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
@@ -280,7 +280,7 @@ impl Tls {
 
     /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
     pub fn delete_copies(dir: &Path, protocol: Protocol) {
-        saved_copies::delete(&saved_copy_path(dir, protocol.name()));
+        saved_copies::delete(&fallback_copy_path(dir, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
@@ -335,14 +335,14 @@ impl Tls {
     }
 
     /// The rustls configurations for the current certificates.
-    fn configs(&self) -> Arc<Configs> {
+    fn configs(&self) -> Arc<RustlsConfigs> {
         let configs = self.configs.load_full();
         let pair = self.pair.get();
         let clients = self.clients.as_ref().map(|clients| clients.get());
-        if configs.match_certificates(&pair, clients.as_ref()) {
+        if configs.uses_certificates(&pair, clients.as_ref()) {
             return configs;
         }
-        match Configs::from_certificates(pair, clients, self.protocol) {
+        match RustlsConfigs::from_certificates(pair, clients, self.protocol) {
             Ok(new) => {
                 let new = Arc::new(new);
                 self.configs.store(new.clone());
@@ -354,8 +354,8 @@ impl Tls {
     }
 }
 
-impl Configs {
-    fn match_certificates(
+impl RustlsConfigs {
+    fn uses_certificates(
         &self,
         pair: &Arc<CertificateKeyPair>,
         clients: Option<&Arc<ClientCaBundle>>,
@@ -371,7 +371,7 @@ impl Configs {
         pair: Arc<CertificateKeyPair>,
         clients: Option<Arc<ClientCaBundle>>,
         protocol: Protocol,
-    ) -> Result<Configs, TlsError> {
+    ) -> Result<RustlsConfigs, TlsError> {
         let config = |verifier: Arc<dyn ClientCertVerifier>| -> Result<Arc<ServerConfig>, rustls::Error> {
             let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
                 .with_safe_default_protocol_versions()?
@@ -389,11 +389,11 @@ impl Configs {
                 (any.clone(), any)
             }
             Some(authorities) => {
-                let any = AnyClientCertificate::from_client_verifier(authorities.verifier.clone());
+                let any = AcceptAnyClientCertificate::from_client_verifier(authorities.verifier.clone());
                 (config(authorities.verifier.clone())?, config(Arc::new(any))?)
             }
         };
-        Ok(Configs {
+        Ok(RustlsConfigs {
             pair,
             clients,
             strict,

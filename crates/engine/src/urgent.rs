@@ -25,10 +25,10 @@ const SPARE_POLL_ROUNDS: usize = 500;
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// The high-priority raft tasks of this process: a few for each node and peer.
-static TASKS: Mutex<Vec<Weak<UrgentTask>>> = Mutex::new(Vec::new());
+static TASKS: Mutex<Vec<Weak<PriorityTask>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
-struct UrgentTask {
+struct PriorityTask {
     /// The wrapped future; `None` once it has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
@@ -49,7 +49,7 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;
     }
-    let owner = UrgentTaskGuard(Arc::new(UrgentTask {
+    let owner = PriorityTaskGuard(Arc::new(PriorityTask {
         work: Mutex::new(Some(work)),
         runtime,
         worker: Mutex::new(Waker::noop().clone()),
@@ -73,15 +73,15 @@ pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) 
 }
 
 /// Guard that drops the wrapped future. The future owns wakers of its own task, so nothing else would drop it.
-struct UrgentTaskGuard(Arc<UrgentTask>);
+struct PriorityTaskGuard(Arc<PriorityTask>);
 
-impl Drop for UrgentTaskGuard {
+impl Drop for PriorityTaskGuard {
     fn drop(&mut self) {
         *lock(&self.0.work) = None;
     }
 }
 
-impl UrgentTask {
+impl PriorityTask {
     fn poll(self: &Arc<Self>) -> Poll<()> {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
@@ -97,7 +97,7 @@ impl UrgentTask {
     }
 }
 
-impl Wake for UrgentTask {
+impl Wake for PriorityTask {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -131,7 +131,7 @@ fn run_standby_thread() {
     }
 }
 
-fn ready_tasks() -> Vec<Arc<UrgentTask>> {
+fn ready_tasks() -> Vec<Arc<PriorityTask>> {
     let mut tasks = lock(&TASKS);
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);

@@ -25,7 +25,7 @@ use tokio::time::{Instant, timeout_at};
 use self::cache::{Cache, CachedResult};
 use self::query::{LdapClient, LdapQueryError, LdapQueryResult};
 use self::single_flight::SingleFlight;
-use crate::SetUpError;
+use crate::SetupError;
 use domain::access::ExternalLogin;
 use engine::clock;
 use engine::settings::Ldap;
@@ -71,7 +71,7 @@ impl LdapAuthenticator {
     ///
     /// # Errors
     /// A file or a filter is invalid.
-    pub fn new(settings: &Ldap) -> Result<LdapAuthenticator, SetUpError> {
+    pub fn new(settings: &Ldap) -> Result<LdapAuthenticator, SetupError> {
         Ok(LdapAuthenticator {
             directory: Arc::new(LdapClient::new(settings)?),
             cache: Mutex::default(),

@@ -12,7 +12,7 @@ pub mod oidc;
 /// Reason why the LDAP or OIDC settings are invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub struct SetUpError(String);
+pub struct SetupError(String);
 
 #[cfg(test)]
 use watchdog as _;

@@ -30,7 +30,7 @@ use self::flow::LoginFlow;
 pub use self::flow::{FlowKey, LOGIN_COOKIE_TTL_S, derive_flow_key};
 use self::provider::{Provider, ProviderResult, sanitize_for_log};
 use self::token::{Claims, UnverifiedToken, find_claim, string_values};
-use crate::SetUpError;
+use crate::SetupError;
 use domain::access::{Account, ExternalLogin, ExternalUser};
 use engine::clock;
 use engine::settings::{self, Oidc, Proxy};
@@ -139,9 +139,9 @@ impl OidcAuthenticator {
     ///
     /// # Errors
     /// A file is unreadable or invalid.
-    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcAuthenticator, SetUpError> {
+    pub fn new(settings: &Oidc, proxy: Option<Proxy>) -> Result<OidcAuthenticator, SetupError> {
         Ok(OidcAuthenticator {
-            provider: Provider::new(settings, proxy).map_err(SetUpError)?,
+            provider: Provider::new(settings, proxy).map_err(SetupError)?,
             settings: settings.clone(),
             token_cache: Mutex::default(),
             failure: Mutex::default(),
@@ -182,7 +182,7 @@ impl OidcAuthenticator {
     ) -> Result<CompletedLogin, OidcError> {
         let flow = back
             .cookie
-            .and_then(|cookie| LoginFlow::resume(cookie, now_s()))
+            .and_then(|cookie| LoginFlow::from_cookie(cookie, now_s()))
             .ok_or(OidcError::TimedOut)?;
         // CSRF protection: only this browser has the cookie, so a user cannot be tricked into completing another user's
         // login.
@@ -259,7 +259,7 @@ impl OidcAuthenticator {
         let Claims(claims) =
             checked.map_err(|reason| invalid_response_error(&format!("invalid ID token: {reason}")))?;
         let has = |name: &String| find_claim(&claims, name).is_some();
-        let has_groups = !self.needs_groups() || has(&self.settings.groups_claim);
+        let has_groups = !self.has_group_mappings() || has(&self.settings.groups_claim);
         let is_whole = has_groups && self.settings.user_claims.first().is_some_and(has);
         let access_token = tokens["access_token"].as_str().filter(|_| !is_whole);
         let info = match access_token {
@@ -313,7 +313,7 @@ impl OidcAuthenticator {
             ));
         }
         let groups = find(&self.settings.groups_claim);
-        let is_missing = groups.is_none() && self.needs_groups();
+        let is_missing = groups.is_none() && self.has_group_mappings();
         if is_missing {
             tracing::warn!(
                 "identity provider sent no {} claim for {}; no roles are granted from groups (docs/guides/troubleshoot-logins.md)",
@@ -339,7 +339,7 @@ impl OidcAuthenticator {
     }
 
     /// True if any group is mapped to a role.
-    fn needs_groups(&self) -> bool {
+    fn has_group_mappings(&self) -> bool {
         let mut groups = self.settings.roles.groups();
         groups.any(|(_, group)| !group.starts_with(CLIENT_PREFIX))
     }

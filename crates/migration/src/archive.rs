@@ -24,7 +24,7 @@ const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 /// # Errors
 /// The file has another format or is corrupt.
 pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
-    let file = File::open(path).map_err(SourceError::file(path))?;
+    let file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
     let no_config = |name: &str| {
         SkippedItem::skip_event(
             format!("file {name}"),
@@ -46,7 +46,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
         let name = |about: &ConfigDescriptor| Name::new(namespace, &about.group, &about.data_id);
-        let read = archive.config(position, CONTENT_BYTES_MAX);
+        let read = archive.read_config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
             true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
             false => Ok((about, content)),
@@ -86,7 +86,7 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         };
         each(found)?;
     }
-    let (unlisted, missing) = archive.unlisted_and_missing();
+    let (unlisted, missing) = archive.unlisted_and_missing_files();
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
         SkippedItem::failure_event(

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use domain::model::Md5;
 
-use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, default_as_empty};
+use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, namespace_or_empty};
 use crate::notice::Topic;
 use crate::report::{ItemImportResult, Report};
 
@@ -34,7 +34,7 @@ pub struct ImportFilter {
 impl ImportFilter {
     /// Selects all namespaces or only the given ones, with or without users.
     pub fn new<'a>(namespaces: impl IntoIterator<Item = &'a str>, without_users: bool) -> ImportFilter {
-        let namespaces = namespaces.into_iter().map(default_as_empty);
+        let namespaces = namespaces.into_iter().map(namespace_or_empty);
         ImportFilter {
             namespaces: namespaces.map(str::to_owned).collect(),
             without_users,
@@ -54,25 +54,25 @@ impl ImportFilter {
     }
 
     /// The explicitly selected namespaces, with an empty ID for the default one.
-    pub fn named_namespaces(&self) -> impl Iterator<Item = &str> {
+    pub fn selected_namespaces(&self) -> impl Iterator<Item = &str> {
         self.namespaces.iter().map(String::as_str)
     }
 
     /// Whether a namespace is selected.
-    pub fn has_namespace(&self, id: &str) -> bool {
-        self.namespaces.is_empty() || self.namespaces.contains(default_as_empty(id))
+    pub fn includes_namespace(&self, id: &str) -> bool {
+        self.namespaces.is_empty() || self.namespaces.contains(namespace_or_empty(id))
     }
 
     /// Whether users, roles and permissions are selected.
-    pub fn has_users(&self) -> bool {
+    pub fn includes_users(&self) -> bool {
         !self.without_users
     }
 
     fn includes_item(&self, item: &Item) -> bool {
         match item {
-            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.has_users(),
-            Item::Namespace(it) => self.has_namespace(&it.id),
-            item => item_namespace(item).is_none_or(|id| self.has_namespace(id)),
+            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.includes_users(),
+            Item::Namespace(it) => self.includes_namespace(&it.id),
+            item => item_namespace(item).is_none_or(|id| self.includes_namespace(id)),
         }
     }
 }
@@ -116,7 +116,7 @@ impl ImportBatcher {
     /// Adds an item from the source. Returns a batch if one is full.
     pub fn push_event(&mut self, found: SourceEvent) -> Option<Batch> {
         let mut item = match found {
-            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.filter.has_users() => {
+            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.filter.includes_users() => {
                 let reason = "the source does not provide the password hash";
                 return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), reason));
             }
@@ -194,7 +194,7 @@ impl ImportBatcher {
     }
 
     fn prepare_config(&mut self, config: &mut Config) {
-        let dropped = config.limit_history(HISTORY_MAX);
+        let dropped = config.truncate_history(HISTORY_MAX);
         if dropped > 0 {
             self.report.add_skipped(SkippedItem {
                 what: format!("oldest versions of {} ({dropped})", config.name),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::notice::Topic;
-use client::{Attributes, ClusterSettings, Key, ServiceSettings};
+use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
 use domain::model::address;
 
@@ -74,7 +74,7 @@ impl Name {
     /// Creates a config or service name. `public` means the default namespace.
     pub fn new(namespace: &str, group: &str, name: &str) -> Name {
         Name {
-            namespace: default_as_empty(namespace).to_owned(),
+            namespace: namespace_or_empty(namespace).to_owned(),
             group: group.to_owned(),
             name: name.to_owned(),
         }
@@ -82,11 +82,11 @@ impl Name {
 
     /// The namespace ID as displayed to users.
     pub fn public_namespace(&self) -> &str {
-        default_as_public(&self.namespace)
+        namespace_or_public(&self.namespace)
     }
 
     /// Namespace, group and name as the tuple that client requests take.
-    pub fn key(&self) -> Key<'_> {
+    pub fn key(&self) -> ResourceKey<'_> {
         (self.public_namespace(), &self.group, &self.name)
     }
 }
@@ -98,7 +98,7 @@ impl std::fmt::Display for Name {
 }
 
 /// The namespace ID as used in items: empty for the default namespace.
-pub fn default_as_empty(namespace: &str) -> &str {
+pub fn namespace_or_empty(namespace: &str) -> &str {
     match namespace.trim() {
         "public" => "",
         id => id,
@@ -106,7 +106,7 @@ pub fn default_as_empty(namespace: &str) -> &str {
 }
 
 /// The namespace ID as displayed to users: `public` for the default namespace.
-pub fn default_as_public(namespace: &str) -> &str {
+pub fn namespace_or_public(namespace: &str) -> &str {
     if namespace.is_empty() { "public" } else { namespace }
 }
 
@@ -145,7 +145,7 @@ pub const HISTORY_BYTES_MAX: usize = 11 << 20;
 impl Config {
     /// Drops the oldest history entries that exceed [`HISTORY_BYTES_MAX`] or the count `max`. Returns the
     /// number dropped.
-    pub fn limit_history(&mut self, max: usize) -> usize {
+    pub fn truncate_history(&mut self, max: usize) -> usize {
         let mut left = HISTORY_BYTES_MAX.saturating_sub(self.content.len());
         let newest = self.history.iter().rev().take(max);
         let kept = newest.take_while(|change| {

@@ -11,7 +11,7 @@ use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent, User};
 use crate::notice::Topic;
 use crate::skipped;
 use crate::source::{Result, SourceError};
-use client::{AccessList, Client, ClientError, ServerInfo};
+use client::{AuthListKind, Client, ClientError, ServerInfo};
 use domain::ai::resource;
 use domain::kinds::CopyOperation;
 
@@ -30,7 +30,7 @@ pub enum SourceProduct {
 ///
 /// # Errors
 /// The server rejects the request or does not respond.
-pub async fn read(
+pub async fn read_live_server(
     client: &mut Client,
     kind: SourceProduct,
     wanted: &ImportFilter,
@@ -51,9 +51,9 @@ pub async fn read(
         reader.read_configs(&id).await?;
         reader.read_services(&id).await?;
         reader.read_ai_resources(&id).await?;
-        reader.report_skipped_kinds(&id).await?;
+        reader.report_skipped_data(&id).await?;
     }
-    if wanted.has_users() {
+    if wanted.includes_users() {
         reader.read_accounts().await?;
     }
     reader.emit_setting_notices(&about).await?;
@@ -64,8 +64,8 @@ pub async fn read(
 /// skills.
 ///
 /// # Errors
-/// As [`read`].
-pub async fn read_backup_supplement(client: &mut Client, out: &Sender<SourceEvent>) -> Result<()> {
+/// As [`read_live_server`].
+pub async fn read_data_missing_from_backup(client: &mut Client, out: &Sender<SourceEvent>) -> Result<()> {
     let mut reader = ServerReader {
         client,
         kind: SourceProduct::Nacos,
@@ -74,11 +74,11 @@ pub async fn read_backup_supplement(client: &mut Client, out: &Sender<SourceEven
         out,
     };
     let created = reader.client.namespaces().await?;
-    let uncreated = reader.client.implicit_namespaces(&created).await?.ids;
+    let uncreated = reader.client.find_implicit_namespaces(&created).await?.ids;
     for id in created.into_iter().map(|one| one.id).chain(uncreated) {
         reader.read_services(&id).await?;
         reader.read_ai_resources(&id).await?;
-        reader.report_skipped_kinds(&id).await?;
+        reader.report_skipped_data(&id).await?;
     }
     reader
         .emit(SourceEvent::Skipped(skipped::skipped_cluster_data(
@@ -115,17 +115,17 @@ impl ServerReader<'_> {
         let mut created = self.client.namespaces_with_descriptions().await?;
         // r-nacos lists every namespace that is in use.
         let mut uncreated = match self.kind {
-            SourceProduct::Nacos => self.client.implicit_namespaces(&created).await?,
+            SourceProduct::Nacos => self.client.find_implicit_namespaces(&created).await?,
             SourceProduct::RNacos => Default::default(),
         };
-        created.retain(|namespace| wanted.has_namespace(&namespace.id));
-        uncreated.ids.retain(|id| wanted.has_namespace(id));
+        created.retain(|namespace| wanted.includes_namespace(&namespace.id));
+        uncreated.ids.retain(|id| wanted.includes_namespace(id));
         for id in &uncreated.ids {
             self.emit_notice(Topic::Uncreated, id).await?;
         }
         if let Some(reason) = uncreated
             .incomplete_reason
-            .filter(|_| wanted.named_namespaces().next().is_none())
+            .filter(|_| wanted.selected_namespaces().next().is_none())
         {
             self.emit(SourceEvent::Notice(Topic::UntoldNamespaces, None))
                 .await?;
@@ -139,7 +139,7 @@ impl ServerReader<'_> {
         self.emit(SourceEvent::Configs(counts.sum())).await?;
         let mut ids = Vec::new();
         for namespace in created {
-            let id = item::default_as_empty(&namespace.id).to_owned();
+            let id = item::namespace_or_empty(&namespace.id).to_owned();
             if !id.is_empty() {
                 let (name, description) = (namespace.name, namespace.description);
                 self.emit(Item::Namespace(item::Namespace {
@@ -152,7 +152,7 @@ impl ServerReader<'_> {
             }
             ids.push(namespace.id);
         }
-        let named = wanted.named_namespaces().map(item::default_as_public);
+        let named = wanted.selected_namespaces().map(item::namespace_or_public);
         uncreated.ids.extend(named.map(str::to_owned));
         uncreated.ids.retain(|id| !ids.contains(id));
         ids.extend(uncreated.ids);
@@ -165,7 +165,7 @@ impl ServerReader<'_> {
             return Ok(());
         }
         for kind in resource::Kind::ALL {
-            let (noun, id) = (kind.as_str(), item::default_as_public(namespace));
+            let (noun, id) = (kind.as_str(), item::namespace_or_public(namespace));
             let names = match self.client.resource_names(kind, namespace).await {
                 Ok(names) => names.unwrap_or_default(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
@@ -208,11 +208,11 @@ impl ServerReader<'_> {
     /// Reads users with their roles and permissions. The server may not expose them, or only to some users.
     async fn read_accounts(&mut self) -> Result<()> {
         for (list, what) in [
-            (AccessList::Users, "users"),
-            (AccessList::Roles, "roles"),
-            (AccessList::Permissions, "permissions"),
+            (AuthListKind::Users, "users"),
+            (AuthListKind::Roles, "roles"),
+            (AuthListKind::Permissions, "permissions"),
         ] {
-            let rows = match self.client.access_list(list).await {
+            let rows = match self.client.fetch_auth_list(list).await {
                 Ok(rows) => rows,
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
                 Err(ClientError::NotAllowed(_)) => {
@@ -235,16 +235,16 @@ impl ServerReader<'_> {
                 }
             };
             for row in rows {
-                self.emit(account_event(list, &row)).await?;
+                self.emit(convert_account_row(list, &row)).await?;
             }
         }
         Ok(())
     }
 
     /// Reports the rnacos-only data in a namespace as skipped. Import and export skip the same kinds.
-    async fn report_skipped_kinds(&mut self, namespace: &str) -> Result<()> {
+    async fn report_skipped_data(&mut self, namespace: &str) -> Result<()> {
         if self.is_rnacos {
-            let id = item::default_as_public(namespace);
+            let id = item::namespace_or_public(namespace);
             for left in skipped::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
                 self.emit(SourceEvent::Skipped(left)).await?;
             }
@@ -337,7 +337,7 @@ fn may_have_mysql(about: &ServerInfo) -> bool {
 }
 
 /// Converts a row of a list of users, roles or permissions into an item to import.
-fn account_event(list: AccessList, row: &Value) -> SourceEvent {
+fn convert_account_row(list: AuthListKind, row: &Value) -> SourceEvent {
     let text = |name: &str| {
         row.get(name)
             .and_then(Value::as_str)
@@ -345,15 +345,15 @@ fn account_event(list: AccessList, row: &Value) -> SourceEvent {
             .to_owned()
     };
     match list {
-        AccessList::Users => SourceEvent::Item(Item::User(User {
+        AuthListKind::Users => SourceEvent::Item(Item::User(User {
             user: text("username"),
             password: text("password"),
         })),
-        AccessList::Roles => SourceEvent::Item(Item::Role(Role {
+        AuthListKind::Roles => SourceEvent::Item(Item::Role(Role {
             role: text("role"),
             user: text("username"),
         })),
-        AccessList::Permissions => SourceEvent::Item(Item::Permission(Permission {
+        AuthListKind::Permissions => SourceEvent::Item(Item::Permission(Permission {
             role: text("role"),
             resource: text("resource"),
             action: text("action"),

@@ -21,8 +21,8 @@ pub use self::data_dir::read_data_dir;
 pub use self::file::read_file;
 pub use self::messages::read_frames;
 pub use self::records::RecordConverter;
-pub use self::transfer::{MAGIC, read_transfer};
-pub use self::writer::{ItemWriteResult, TransferWriter};
+pub use self::transfer::{MAGIC, read_export_file};
+pub use self::writer::{ItemWriteResult, ExportFileWriter};
 
 /// Why a prompt or a skill is not exported.
 pub const PROMPTS_AND_SKILLS_UNSUPPORTED: &str = "r-nacos does not support prompts or skills";

@@ -234,7 +234,7 @@ impl Report {
 
     /// Compares the MD5s of the source's configs with the import target. `there` returns the MD5 of a config
     /// in the target.
-    pub fn compare<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
+    pub fn compare_with_target<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
         let differing = self.md5s.iter().filter(is_other);
@@ -243,8 +243,8 @@ impl Report {
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 
-    /// A report with only what [`Report::compare`] needs.
-    pub fn for_comparison(&self) -> Report {
+    /// A report with only what [`Report::compare_with_target`] needs.
+    pub fn clone_for_comparison(&self) -> Report {
         Report {
             md5s: self.md5s.clone(),
             newer_in_target: self.newer_in_target.clone(),
@@ -338,7 +338,7 @@ mod tests {
         for name in ["same", "other", "none"] {
             report.md5s.insert(Name::new("", "g", name), "1".to_owned());
         }
-        report.compare(|name| match &*name.name {
+        report.compare_with_target(|name| match &*name.name {
             "same" => Some("1"),
             "other" => Some("2"),
             _ => None,

@@ -24,7 +24,7 @@ pub enum SourceError {
 
 impl SourceError {
     /// Returns a function that converts an I/O error on this file.
-    pub(crate) fn file(path: &Path) -> impl Fn(io::Error) -> SourceError {
+    pub(crate) fn io_error_mapper(path: &Path) -> impl Fn(io::Error) -> SourceError {
         let path = path.display().to_string();
         move |error| SourceError::Unreadable(format!("{path}: {error}"))
     }

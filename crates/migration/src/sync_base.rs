@@ -7,7 +7,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::item::{Instance, Item, Name};
 use crate::report::{ItemImportResult, Outcome};
-use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5, matching_registries};
+use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, instance_md5, matching_registries};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
 /// The route that reads and writes the last-synced MD5s of configs and instances.
@@ -15,12 +15,12 @@ pub const SYNC_BASE_ROUTE: &str = "/v3/console/rnacos/follow/base";
 
 /// The key under which the last-synced state of an item is stored, and the item's MD5; `None` for kinds of
 /// items that are not tracked.
-pub fn base_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
+pub fn sync_key_and_md5(item: &Item) -> Option<(SyncKey, Md5)> {
     match item {
         Item::Namespace(it) if it.is_implicit => None,
         Item::Namespace(it) => Some((
             SyncKey::Namespace(NamespaceId::new(&it.id)),
-            BaseMd5s::NAMESPACE_EXISTS.local,
+            LastSyncedMd5Pair::NAMESPACE_EXISTS.local,
         )),
         Item::Config(it) => Some((config_sync_key(&it.name), Md5::of(it.content.as_bytes()))),
         Item::Instance(it) => Some((
@@ -55,7 +55,7 @@ fn instance_sync_key(name: &Name, ip: &str, port: u16, cluster: &str) -> SyncKey
 
 /// Other registry IDs under which the last-synced state of an import source may be stored, such as the ID of
 /// its database. `md5s` are the MD5s of all its configs.
-pub fn previous_source_ids(base: &[SyncBaseEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
+pub fn previous_source_ids(base: &[LastSyncedEntry], md5s: &BTreeMap<Name, String>) -> Vec<RegistryId> {
     matching_registries(base, &[], |key| {
         Md5::from_hex(md5s.get(&Name::new(key.namespace(), key.group(), key.data_id()))?)
     })
@@ -93,7 +93,7 @@ impl Drift {
 
     /// The import result for an item that is skipped because it was changed or deleted only in the target.
     /// Without `overwrites`, a changed item still fails the command, like any other difference.
-    pub fn skip_result(self, overwrites: bool) -> Option<ItemImportResult> {
+    pub fn result_if_skipped(self, overwrites: bool) -> Option<ItemImportResult> {
         let (reason, is_newer) = match self {
             Drift::Changed => (
                 "the item was changed only in the target since the last sync; use --ignore-base --policy \
@@ -113,7 +113,7 @@ impl Drift {
     }
 
     /// Adds a description of the conflict, if there is one, to an item's import result.
-    pub fn annotate(self, done: ItemImportResult) -> ItemImportResult {
+    pub fn add_conflict_reason(self, done: ItemImportResult) -> ItemImportResult {
         let conflict = match (self, done.outcome) {
             (Drift::Conflict, Outcome::Changed) => {
                 "conflict: changed on both sides; the target's version is overwritten"
@@ -140,7 +140,7 @@ impl Drift {
     schemars(rename = "SyncBaseEntry")
 )]
 #[serde(rename_all = "camelCase")]
-pub struct Row {
+pub struct LastSyncedJson {
     #[serde(flatten)]
     key: RowKey,
     /// The item's MD5s in the remote registry and in this cluster. A request removes the entry if they are
@@ -167,9 +167,9 @@ enum RowKey {
     },
 }
 
-impl Row {
+impl LastSyncedJson {
     /// Creates a row that stores the last-synced MD5s of an item, or removes them if `agreed` is `None`.
-    pub fn new(about: &SyncKey, agreed: Option<BaseMd5s>, registry: RegistryId) -> Row {
+    pub fn new(about: &SyncKey, agreed: Option<LastSyncedMd5Pair>, registry: RegistryId) -> LastSyncedJson {
         let namespace = about.namespace_id().as_str().to_owned();
         let key = match about {
             SyncKey::Namespace(_) => RowKey::Namespace { namespace },
@@ -181,7 +181,7 @@ impl Row {
                 cluster: at.cluster.to_string(),
             },
         };
-        Row {
+        LastSyncedJson {
             key,
             md5s: agreed.map(|agreed| [agreed.remote.to_string(), agreed.local.to_string()]),
             registry: registry.to_string(),
@@ -192,7 +192,7 @@ impl Row {
     ///
     /// # Errors
     /// A field is invalid.
-    pub fn parse(&self) -> Result<(SyncKey, Option<SyncBaseEntry>), &'static str> {
+    pub fn parse(&self) -> Result<(SyncKey, Option<LastSyncedEntry>), &'static str> {
         let (key, texts) = match &self.key {
             RowKey::Namespace { namespace } => {
                 (SyncKey::Namespace(NamespaceId::new(namespace)), vec![namespace])
@@ -221,8 +221,8 @@ impl Row {
         let (remote, local) = Md5::from_hex(remote)
             .zip(Md5::from_hex(local))
             .ok_or("an MD5 is invalid")?;
-        let md5s = BaseMd5s { remote, local };
-        Ok((key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
+        let md5s = LastSyncedMd5Pair { remote, local };
+        Ok((key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
     }
 }
 
@@ -258,12 +258,12 @@ mod tests {
             config_sync_key(&name),
             instance_sync_key(&name, "::1", 80, "c"),
         ] {
-            let md5s = BaseMd5s::with_same_md5(Md5::of(b"a"));
-            let json = serde_json::to_string(&Row::new(&key, Some(md5s), registry)).expect("it is JSON");
-            let row: Row = serde_json::from_str(&json).expect("it is a row");
+            let md5s = LastSyncedMd5Pair::with_same_md5(Md5::of(b"a"));
+            let json = serde_json::to_string(&LastSyncedJson::new(&key, Some(md5s), registry)).expect("it is JSON");
+            let row: LastSyncedJson = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),
-                Ok((key.clone(), Some(SyncBaseEntry { key, md5s, registry })))
+                Ok((key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
             );
         }
     }

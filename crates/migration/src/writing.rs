@@ -13,7 +13,7 @@ const CLUSTER_UPDATE_ATTEMPTS: u32 = 20;
 /// Delay between attempts to update the cluster settings of a service.
 const CLUSTER_RETRY_DELAY: Duration = Duration::from_millis(250);
 
-/// Creates a service, or changes its settings. See [`set_clusters`] for those of its clusters.
+/// Creates a service, or changes its settings. See [`write_cluster_settings`] for those of its clusters.
 ///
 /// # Errors
 /// The server rejects the request or does not respond.
@@ -56,7 +56,7 @@ pub async fn set_service(client: &mut Client, service: &Service, is_new: bool) -
 ///
 /// # Errors
 /// The server rejects the request or does not respond.
-pub async fn set_clusters(client: &mut Client, service: &Service) -> Result<()> {
+pub async fn write_cluster_settings(client: &mut Client, service: &Service) -> Result<()> {
     for (name, cluster) in &service.clusters {
         let mut attempt = 1;
         loop {
@@ -98,8 +98,8 @@ async fn set_cluster(client: &mut Client, service: &Service, name: &str, it: &Cl
 ///
 /// # Errors
 /// The server rejects the request or does not respond.
-pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
-    send_instance(client, Method::POST, it).await
+pub async fn register_persistent_instance(client: &mut Client, it: &Instance) -> Result<()> {
+    send_instance_request(client, Method::POST, it).await
 }
 
 /// Sets the weight, enabled state and metadata of an instance as operator overrides. In Nacos 2 and 3, these take
@@ -108,14 +108,14 @@ pub async fn set_instance(client: &mut Client, it: &Instance) -> Result<()> {
 /// # Errors
 /// The server rejects the request or does not respond.
 pub async fn override_instance(client: &mut Client, it: &Instance) -> Result<()> {
-    send_instance(client, Method::PUT, it).await
+    send_instance_request(client, Method::PUT, it).await
 }
 
 fn bool_param(is: bool) -> &'static str {
     if is { "true" } else { "false" }
 }
 
-async fn send_instance(client: &mut Client, verb: Method, it: &Instance) -> Result<()> {
+async fn send_instance_request(client: &mut Client, verb: Method, it: &Instance) -> Result<()> {
     let (port, weight) = (it.port.to_string(), it.weight.to_string());
     let metadata = serde_json::json!(it.metadata).to_string();
     let params = [

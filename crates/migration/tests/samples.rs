@@ -10,7 +10,7 @@ use std::process::Command;
 use domain::model::{ConfigType, Md5};
 use migration::archive::read_archive;
 use migration::item::{Config, Instance, Item, Name, SkippedItem, SourceEvent};
-use migration::r_nacos::{read_data_dir, read_file, read_transfer};
+use migration::r_nacos::{read_data_dir, read_file, read_export_file};
 use migration::source::ItemCallback;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -20,7 +20,7 @@ const FIXTURES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../tests/fixture
 /// The directory inside `rnacos-data-folder.tar.gz`.
 const UNPACKED_DATA_DIR: &str = "r-data";
 
-fn unpack(archive: &Path, into: &Path) {
+fn extract_tarball(archive: &Path, into: &Path) {
     let unpacked = Command::new("tar")
         .arg("-xzf")
         .arg(archive)
@@ -32,8 +32,8 @@ fn unpack(archive: &Path, into: &Path) {
 
 fn unpack_samples() -> (TempDir, Value) {
     let dir = tempfile::tempdir().expect("a folder");
-    unpack(&Path::new(FIXTURES).join("samples.tar.gz"), dir.path());
-    unpack(&dir.path().join("rnacos-data-folder.tar.gz"), dir.path());
+    extract_tarball(&Path::new(FIXTURES).join("samples.tar.gz"), dir.path());
+    extract_tarball(&dir.path().join("rnacos-data-folder.tar.gz"), dir.path());
     let expected = File::open(Path::new(FIXTURES).join("expected.json")).expect("a file");
     (dir, serde_json::from_reader(expected).expect("JSON"))
 }
@@ -65,7 +65,7 @@ fn expected_field(file: &Value, config: &Value, key: &str, field: &str) -> Strin
         .to_owned()
 }
 
-fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
+fn assert_config_matches(file: &Value, key: &str, config: &Value, found: &Config) {
     assert_eq!(
         Md5::of(found.content.as_bytes()).to_string(),
         config["md5"],
@@ -108,7 +108,7 @@ fn check_config(file: &Value, key: &str, config: &Value, found: &Config) {
     }
 }
 
-fn check_file(name: &str, file: &Value, expected: &Value, found: &[SourceEvent]) {
+fn assert_sample_file_matches(name: &str, file: &Value, expected: &Value, found: &[SourceEvent]) {
     let mut configs: BTreeMap<&Name, &Config> = BTreeMap::new();
     for one in found {
         if let SourceEvent::Item(Item::Config(config)) = one {
@@ -132,7 +132,7 @@ fn check_file(name: &str, file: &Value, expected: &Value, found: &[SourceEvent])
             }
             let (group, data_id) = key.split_once('/').expect("a key");
             let found = configs.remove(&Name::new(namespace, group, data_id));
-            check_config(
+            assert_config_matches(
                 file,
                 key,
                 config,
@@ -160,11 +160,11 @@ fn sample_files_yield_stored_data() {
             continue;
         }
         let namespace = file["namespaces"][0].as_str().expect("an id");
-        check_file(name, file, &expected, &read_sample(dir.path(), name, namespace));
+        assert_sample_file_matches(name, file, &expected, &read_sample(dir.path(), name, namespace));
         // A data directory must also be readable as the tar archive in which users copy it to another
         // machine.
         if name.ends_with(".tar.gz") {
-            check_file(
+            assert_sample_file_matches(
                 name,
                 file,
                 &expected,
@@ -231,14 +231,14 @@ fn corrupt_files_are_not_read_as_partial_data() {
     let whole = std::fs::read(dir.path().join("rnacos-sqlite-to-data.data")).expect("a file");
     for end in (0..whole.len()).step_by(97) {
         let mut count = 0;
-        let read = read_transfer(&whole[..end], &mut |_| {
+        let read = read_export_file(&whole[..end], &mut |_| {
             count += 1;
             Ok(())
         });
         // A file truncated between two records is indistinguishable from a complete one.
         assert!(read.is_err() || count > 0, "cut off after {end} bytes");
     }
-    assert!(read_transfer(&b"PK"[..], &mut |_| Ok(())).is_err());
+    assert!(read_export_file(&b"PK"[..], &mut |_| Ok(())).is_err());
     assert!(read_data_dir(dir.path(), &mut |_| Ok(())).is_err());
     assert!(matches!(
         SkippedItem::skip_event("a", "b"),

@@ -14,7 +14,7 @@ use domain::ai::version::{Version, compare};
 use domain::ai::{Object, agent, mcp};
 use domain::model::Md5;
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Version strings that exercise the ordering rules.
 const VERSIONS: [&str; 6] = ["0.0.1", "1.0.0", "1.0.0-rc.1", "1.0.10", "1.0.9", "x"];
@@ -24,7 +24,7 @@ pub fn check(data: &[u8]) {
     if let Ok(object) = serde_json::from_slice::<Object>(data) {
         check_client_json(&object);
     }
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let (mut resource, mut stored) = (Resource::default(), BTreeSet::new());
     while !input.is_empty() {
         let before = resource.clone();
@@ -45,11 +45,11 @@ pub fn check(data: &[u8]) {
 
 fn apply_arbitrary_operation(
     resource: &mut Resource,
-    input: &mut Input<'_>,
+    input: &mut FuzzInput<'_>,
 ) -> Result<VersionContentChanges, AiResourceError> {
     let version = VERSIONS[input.number_below(VERSIONS.len())];
-    let content = |input: &mut Input<'_>| {
-        let bytes = Bytes::copy_from_slice(input.bytes(2));
+    let content = |input: &mut FuzzInput<'_>| {
+        let bytes = Bytes::copy_from_slice(input.read_bytes(2));
         Content {
             md5: Md5::of(&bytes),
             bytes,
@@ -65,7 +65,7 @@ fn apply_arbitrary_operation(
             let created = resource.create_draft(wanted, input.read_bool(), content(input));
             created.map(|(_, contents)| contents)
         }
-        1 => resource.change_draft(content(input)),
+        1 => resource.update_draft_content(content(input)),
         2 => resource.delete_draft(),
         3 => resource
             .submit(Some(version), 7)
@@ -88,7 +88,7 @@ fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     assert!(drafts.count() <= 1);
     let number = |version: &str| Version::parse(version).expect("a version");
     let greatest = resource.online_versions().map(|one| number(&one.version)).max();
-    assert_eq!(resource.latest().map(|one| number(&one.version)), greatest);
+    assert_eq!(resource.latest_version().map(|one| number(&one.version)), greatest);
     for version in resource.labels.values() {
         let state = resource.version(version).map(|one| one.state);
         assert!(
@@ -104,7 +104,7 @@ fn check_client_json(object: &Object) {
         assert_eq!(again.as_ref(), Ok(&card), "a card that is completed again");
     }
     let mut summary = mcp::McpServerSummary(object.clone());
-    let latest = summary.latest().map(str::to_owned);
+    let latest = summary.latest_version().map(str::to_owned);
     summary.release_version("7", object, false, 0);
     let _any = (
         summary.all_versions(),
@@ -112,7 +112,7 @@ fn check_client_json(object: &Object) {
     );
     if let Some(latest) = latest {
         summary.hide_version(&latest, State::Offline, 0);
-        assert_ne!(summary.latest(), Some(&*latest));
+        assert_ne!(summary.latest_version(), Some(&*latest));
         assert!(compare(&latest, &latest).is_eq());
     }
 }

@@ -13,8 +13,8 @@ use storage::backup::BackupFile;
 
 use super::snapshot_stream::{self, Row};
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the input: twice a manifest of the maximum length, plus buffers.
 const OVERHEAD_BYTES: usize = (2 << 20) + (64 << 10);
@@ -25,18 +25,18 @@ pub fn check(data: &[u8]) {
     let path = dir.path().join("a.backup");
     fs::write(&path, data).expect("a file");
     let _any = assert_memory_limit("a backup", 8 * data.len() + OVERHEAD_BYTES, || read_backup(&path));
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let manifest = input.length_prefixed_bytes().to_vec();
     let rows = snapshot_stream::arbitrary_rows(&mut input);
     let file = encode_backup(&manifest, &rows);
     fs::write(&path, &file).expect("a file");
     assert_eq!(read_backup(&path), Some((manifest, rows)), "an intact file");
     let mut damaged = file.clone();
-    if let Some(damage) = Damage::choose(&mut input, file.len()) {
+    if let Some(damage) = FileCorruption::from_input(&mut input, file.len()) {
         damage.apply(&mut damaged);
     }
-    if input.one_in(8) {
-        damaged.push(input.u8());
+    if input.chance_one_in(8) {
+        damaged.push(input.read_u8());
     }
     if damaged != file {
         fs::write(&path, &damaged).expect("a file");
@@ -65,7 +65,7 @@ fn encode_backup(manifest: &[u8], rows: &[Row]) -> Vec<u8> {
     out.extend((manifest.len() as u32).to_le_bytes());
     out.extend(manifest);
     out.extend(crc32fast::hash(&out).to_le_bytes());
-    let membership = snapshot_stream::membership(1);
+    let membership = snapshot_stream::sample_membership(1);
     out.extend(snapshot_stream::encode_snapshot(
         LogBase::default(),
         &membership,

@@ -11,8 +11,8 @@ use engine::cluster::{decode, encode};
 use raft::{ADDRESS_BYTES_MAX, Append, Body, Configuration, Message};
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 use crate::messages::{ReceiverState, arbitrary_message};
 
 /// Maximum memory per byte of input; see [`super::command`].
@@ -35,16 +35,16 @@ pub fn check(data: &[u8]) {
 }
 
 fn check_generated_message(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let message = arbitrary_message(&mut input, &ReceiverState::default());
     let frame = encode_frame(&message);
     match decode(&frame) {
         Ok(decoded) => assert_eq!(decoded, message),
-        Err(error) => assert!(!is_consistent(&message), "{error}: {message:?}"),
+        Err(error) => assert!(!is_well_formed_message(&message), "{error}: {message:?}"),
     }
     let mut damaged = frame.clone();
     for _ in 0..1 + input.number_below(3) {
-        if let Some(damage) = Damage::choose(&mut input, frame.len()) {
+        if let Some(damage) = FileCorruption::from_input(&mut input, frame.len()) {
             damage.apply(&mut damaged);
         }
     }
@@ -66,7 +66,7 @@ fn encode_frame(message: &Message) -> Vec<u8> {
 }
 
 /// Whether the Raft message has valid entry checksums and memberships, as a correct peer's always does.
-fn is_consistent(message: &Message) -> bool {
+fn is_well_formed_message(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => has_valid_checksum_chain(append),
         Body::Snapshot(chunk) => is_valid_membership(&chunk.meta.configuration),
@@ -103,7 +103,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         for n in 0..40u8 {
             bytes.extend([n, 3, n.wrapping_mul(7), 1]);
         }
-        let message = arbitrary_message(&mut Input::new(&bytes), &ReceiverState::default());
+        let message = arbitrary_message(&mut FuzzInput::new(&bytes), &ReceiverState::default());
         seeds.push((format!("seed-frame-{kind:02}"), encode_frame(&message)));
         seeds.push((format!("seed-made-{kind:02}"), bytes));
     }

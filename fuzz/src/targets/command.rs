@@ -17,12 +17,12 @@ use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceData;
 use domain::state::{
     BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, NamingCommand, REMOVE_BATCH_MAX,
-    RetainedRow,
+    HistoryRetentionBoundary,
 };
 use raft::{Boot, Incarnation, NodeId};
 
 use crate::alloc::assert_memory_limit;
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Maximum memory per byte of input. An empty element of a list has two bytes and takes up to 216 in memory.
 /// Reallocating a list briefly needs both the old and the new buffer.
@@ -83,14 +83,14 @@ fn config_keys(command: &Command) -> Vec<&ConfigKey> {
 }
 
 fn check_generated_command(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let operation = OperationId {
-        node: NodeId(input.number()),
-        incarnation: Incarnation(input.number()),
-        boot: Boot(input.number()),
-        counter: input.number(),
+        node: NodeId(input.read_number()),
+        incarnation: Incarnation(input.read_number()),
+        boot: Boot(input.read_number()),
+        counter: input.read_number(),
     };
-    let low_watermark = input.number();
+    let low_watermark = input.read_number();
     let command = arbitrary_command(&mut input);
     let encoded = command.encode(operation, low_watermark);
     let envelope = Envelope::decode(&encoded).expect("an envelope");
@@ -102,7 +102,7 @@ fn check_generated_command(data: &[u8]) {
         || naming::names_in_command(&command)
             .iter()
             .any(|place| !place.is_storable())
-        || !naming::numbers_are_valid(&command)
+        || !naming::has_valid_weight_and_threshold(&command)
         || matches!(&command, Command::NamespaceCreate(wanted) if wanted.id.as_str().contains('\0'))
         || matches!(&command, Command::Naming(NamingCommand::SwitchPut { name, .. }) if name.is_empty() || name.contains('\0'));
     match envelope.command {
@@ -117,7 +117,7 @@ fn check_generated_command(data: &[u8]) {
     }
 }
 
-fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
+fn arbitrary_lock_edit(input: &mut FuzzInput<'_>) -> LockEdit {
     let lock = LockKey {
         kind: [Kind::Plain, Kind::Reentrant, Kind::NonReentrant][input.number_below(3)],
         name: format!("lock {}", input.number_below(9)).into(),
@@ -127,13 +127,13 @@ fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
         connection: "c".into(),
         owner: Box::clone(&owner),
     };
-    let lease_ms = input.u64();
+    let lease_ms = input.read_u64();
     match input.number_below(5) {
         0 => LockEdit::Acquire {
             lock,
             requester,
             lease_ms,
-            wait_ms: input.u64(),
+            wait_ms: input.read_u64(),
         },
         1 => LockEdit::Release { lock, owner },
         2 => LockEdit::Renew {
@@ -146,7 +146,7 @@ fn arbitrary_lock_edit(input: &mut Input<'_>) -> LockEdit {
     }
 }
 
-fn arbitrary_command(input: &mut Input<'_>) -> Command {
+fn arbitrary_command(input: &mut FuzzInput<'_>) -> Command {
     match input.number_below(COMMAND_KIND_COUNT) {
         0 => Command::OpenSession,
         1 => Command::ConfigPut(Box::new(arbitrary_publish(input))),
@@ -157,7 +157,7 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
         }),
         3 => Command::ConfigRemoveBatch {
             configs: (0..input.number_below(5))
-                .map(|_| (arbitrary_config_key(input), ConfigId(input.number())))
+                .map(|_| (arbitrary_config_key(input), ConfigId(input.read_number())))
                 .collect(),
             authorship: arbitrary_authorship(input),
         },
@@ -165,27 +165,27 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
             id: NamespaceId::new(&input.read_string()),
             name: input.read_string(),
             description: input.read_string(),
-            now_ms: input.u64() as i64,
+            now_ms: input.read_u64() as i64,
         }),
         5 => Command::NamespaceUpdate(NamespaceData {
             id: NamespaceId::new("dev"),
             name: input.read_string(),
             description: input.read_string(),
-            now_ms: input.u64() as i64,
+            now_ms: input.read_u64() as i64,
         }),
         6 => Command::NamespaceDelete(NamespaceId::new("dev")),
         7 => Command::TrimHistory {
-            before_ms: input.u64() as i64,
-            rows_max: input.u32(),
-            retained: input.read_bool().then(|| RetainedRow {
-                id: input.u64(),
-                day: input.u64(),
+            before_ms: input.read_u64() as i64,
+            rows_max: input.read_u32(),
+            retained: input.read_bool().then(|| HistoryRetentionBoundary {
+                id: input.read_u64(),
+                day: input.read_u64(),
             }),
         },
-        8 => Command::RaiseFeatureLevel(input.u32()),
+        8 => Command::RaiseFeatureLevel(input.read_u32()),
         9 => Command::TrimAudit {
-            before_ms: input.u64() as i64,
-            rows_max: input.u32(),
+            before_ms: input.read_u64() as i64,
+            rows_max: input.read_u32(),
         },
         10 => Command::Lock(Box::new(arbitrary_lock_edit(input))),
         kind if kind < 11 + naming::NAMING_COMMAND_KIND_COUNT => naming::arbitrary_command(kind - 11, input),
@@ -197,11 +197,11 @@ fn arbitrary_command(input: &mut Input<'_>) -> Command {
     }
 }
 
-fn arbitrary_batch_step(input: &mut Input<'_>) -> Step {
+fn arbitrary_batch_step(input: &mut FuzzInput<'_>) -> Step {
     let expected = match input.number_below(3) {
         0 => StepPrecondition::Any,
         1 => StepPrecondition::Absent,
-        _ => StepPrecondition::Content(Md5(input.u128().to_le_bytes())),
+        _ => StepPrecondition::Content(Md5(input.read_u128().to_le_bytes())),
     };
     if input.read_bool() {
         let removal = Removal {
@@ -218,11 +218,11 @@ fn arbitrary_batch_step(input: &mut Input<'_>) -> Step {
     Step::publish(publish, expected)
 }
 
-fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
+fn arbitrary_publish(input: &mut FuzzInput<'_>) -> Publish {
     use ConfigType::{Html, Json, Properties, Text, Toml, Unset, Xml, Yaml};
     let content = input.read_string();
     let precondition = if input.read_bool() {
-        PublishPrecondition::Md5(Md5(input.u128().to_le_bytes()))
+        PublishPrecondition::Md5(Md5(input.read_u128().to_le_bytes()))
     } else {
         PublishPrecondition::None
     };
@@ -231,7 +231,7 @@ fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
             kind: RuleKind::from_name(&input.read_string()),
             version: input.read_string().into(),
             expression: input.read_string().into(),
-            priority: input.u32() as i32,
+            priority: input.read_u32() as i32,
         };
         VersionSelector::Gray {
             name: input.read_string().into(),
@@ -260,11 +260,11 @@ fn arbitrary_publish(input: &mut Input<'_>) -> Publish {
 }
 
 /// Generates an optional string; an empty one becomes `None`.
-fn arbitrary_optional_string(input: &mut Input<'_>) -> Option<String> {
+fn arbitrary_optional_string(input: &mut FuzzInput<'_>) -> Option<String> {
     Some(input.read_string()).filter(|text| !text.is_empty())
 }
 
-fn arbitrary_config_key(input: &mut Input<'_>) -> ConfigKey {
+fn arbitrary_config_key(input: &mut FuzzInput<'_>) -> ConfigKey {
     let namespace = NamespaceId::new(&input.read_string());
     let (group, data_id) = (input.read_string(), input.read_string());
     if input.read_bool() {
@@ -273,13 +273,13 @@ fn arbitrary_config_key(input: &mut Input<'_>) -> ConfigKey {
     ConfigKey::new(&namespace, &group, &data_id)
 }
 
-fn arbitrary_authorship(input: &mut Input<'_>) -> Authorship {
+fn arbitrary_authorship(input: &mut FuzzInput<'_>) -> Authorship {
     Authorship {
-        now_ms: input.u64() as i64,
+        now_ms: input.read_u64() as i64,
         user: input.read_string(),
         ip: input.read_string(),
         message: input.read_string(),
-        history_max: input.u32(),
+        history_max: input.read_u32(),
     }
 }
 
@@ -300,7 +300,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         for n in 0..60 {
             bytes.extend([5, b'a' + n % 26, b'b', b'-', b'1' + n % 9, 1]);
         }
-        let mut input = Input::new(&bytes[5..]);
+        let mut input = FuzzInput::new(&bytes[5..]);
         let encoded = arbitrary_command(&mut input).encode(operation, 9).to_vec();
         seeds.push((format!("seed-encoded-{kind}"), encoded));
         seeds.push((format!("seed-made-{kind}"), bytes));

@@ -11,7 +11,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Host, Instance, Origin, Owner, Registry, StampClock};
+use domain::naming::{Host, Instance, Origin, Owner, Registry, TimestampClock};
 use engine::zone::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR, Lookup, ResponseBuffers, Transport, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::rdata::opt::EdnsOption;
@@ -93,7 +93,7 @@ fn parse_and_check_response(question: &[u8], answer: &[u8]) -> Message {
 
 impl DnsFixture {
     fn new() -> DnsFixture {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         registry.enable_dns_names(&Namespaces::All);
         let few = ["10.0.0.1", "::1", "db.example"].map(|host| ("", "s", host.to_owned()));
         let wide = (0..40).map(|number| ("g", "wide", Ipv6Addr::from_bits(number).to_string()));

@@ -10,14 +10,14 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::grpc::{Frame, FrameDecoder, FrameError, MESSAGE_BYTES_MAX, frame};
+use proto::grpc::{Frame, FrameDecoder, FrameError, MESSAGE_BYTES_MAX, encode_frame};
 use proto::nacos::config::*;
 use proto::nacos::naming::*;
 use proto::nacos::remote::*;
 use proto::nacos::{self, HEADERS_MAX, Message, Payload, PayloadError, wire};
 
 use crate::alloc::assert_memory_limit;
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Maximum memory per byte of JSON. `{},` can become an [`Instance`] of about 250 bytes, and a growing list briefly
 /// takes three times the memory of its elements.
@@ -150,11 +150,11 @@ fn encode_checked_payload<M: Message>(message: &M) -> Payload {
     let payload = Payload::decode(nacos::encode_payload(message)).expect("what is written is a payload");
     assert_eq!(payload.type_name(), M::TYPE);
     let value = serde_json::from_slice(payload.json()).expect("with JSON in it");
-    assert!(!has_null(&value), "{value}");
+    assert!(!contains_json_null(&value), "{value}");
     payload
 }
 
-fn has_null(value: &serde_json::Value) -> bool {
+fn contains_json_null(value: &serde_json::Value) -> bool {
     match value {
         serde_json::Value::Null => true,
         serde_json::Value::Array(items) => items.iter().any(has_null),
@@ -165,13 +165,13 @@ fn has_null(value: &serde_json::Value) -> bool {
 
 /// Checks that the server reads a request as the client has encoded it. The request is generated from the input.
 fn check_generated_request(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let headers: Vec<(String, String)> = (0..input.number_below(4))
         .map(|_| (input.read_string(), input.read_string()))
         .collect();
     let headers: Vec<(&str, &str)> = headers.iter().map(|(key, value)| (&**key, &**value)).collect();
     let client_ip = input.read_string();
-    let content = String::from_utf8_lossy(input.rest());
+    let content = String::from_utf8_lossy(input.remaining_bytes());
     let request = ConfigPublishRequest {
         content,
         ..Default::default()
@@ -251,7 +251,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
             "seed-unknown-fields".to_owned(),
             [b"\x08\x05\x4a\x02hi\x7b\x7c".as_slice(), &query[5..]].concat(),
         ),
-        ("seed-http".to_owned(), frame(b"GET / HTTP/1.1\r\n\r\n").to_vec()),
+        ("seed-http".to_owned(), encode_frame(b"GET / HTTP/1.1\r\n\r\n").to_vec()),
     ];
     for (name, text) in texts {
         seeds.push((format!("seed-text-{name}"), text.as_bytes().to_vec()));

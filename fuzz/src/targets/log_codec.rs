@@ -12,7 +12,7 @@ use raft::{Checksum, Entry, EntryId, EntryKind, Index, Term};
 use storage::codec::{self, HEADER_BYTES};
 
 use crate::alloc::assert_memory_limit;
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the payload: the shared header of `Bytes`.
 const OVERHEAD_BYTES: usize = 128;
@@ -45,18 +45,18 @@ fn check_raw_bytes(data: &[u8]) {
 }
 
 fn check_generated_record(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let id = EntryId {
-        term: Term(input.number()),
-        index: Index(input.number()),
+        term: Term(input.read_number()),
+        index: Index(input.read_number()),
     };
     let kind = [EntryKind::Noop, EntryKind::Command, EntryKind::Configuration][input.number_below(3)];
-    let previous = Checksum(input.u32());
+    let previous = Checksum(input.read_u32());
     let payload = Bytes::copy_from_slice(input.length_prefixed_bytes());
     let entry = Entry::with_checksum(id, kind, payload, previous);
     let record = encode_entry(&entry);
     let mut followed = record.clone();
-    followed.extend_from_slice(input.rest());
+    followed.extend_from_slice(input.remaining_bytes());
     assert_eq!(codec::decode_slice(&followed), Ok((entry, record.len())));
     // Flip every bit of a short record. In a long record, flip all header bits and every tenth remaining bit.
     let step = if record.len() <= 64 { 1 } else { 10 };

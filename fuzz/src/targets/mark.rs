@@ -14,7 +14,7 @@ use storage::mark::{
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::SECTOR_BYTES;
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 
@@ -70,9 +70,9 @@ fn select_slot(
 
 /// Checks a checkpoint file written by the log writer, after simulated disk errors.
 fn check_generated_file(data: &[u8]) {
-    let mut input = Input::new(data);
-    let sequence = input.number().min(u64::MAX - 1);
-    let marks = [arbitrary_mark(&mut input), arbitrary_mark(&mut input)];
+    let mut input = FuzzInput::new(data);
+    let sequence = input.read_number().min(u64::MAX - 1);
+    let marks = [arbitrary_checkpoint(&mut input), arbitrary_checkpoint(&mut input)];
     let mut file = vec![0; 2 * SLOT_STRIDE_BYTES];
     // The newer checkpoint can be in either of the file's two slots.
     let newer = input.number_below(2);
@@ -109,10 +109,10 @@ fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: us
 }
 
 /// Corrupts a checkpoint slot or its zero padding. Returns true if the slot itself changed.
-fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
+fn corrupt_slot(input: &mut FuzzInput<'_>, file: &mut [u8], slot: usize) -> bool {
     let start = slot * SLOT_STRIDE_BYTES;
     let before = file[start..start + SLOT_BYTES].to_vec();
-    match input.u8() % 4 {
+    match input.read_u8() % 4 {
         0 => {}
         1 => {
             for _ in 0..1 + input.number_below(BIT_FLIPS_MAX) {
@@ -123,7 +123,7 @@ fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
         _ => {
             let beside = start + SLOT_BYTES..start + SLOT_STRIDE_BYTES;
             let byte = beside.start + input.number_below(beside.len());
-            file[byte] = input.u8();
+            file[byte] = input.read_u8();
         }
     }
     file[start..start + SLOT_BYTES] != before
@@ -143,31 +143,31 @@ fn assert_selected_slot(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], da
     assert_eq!(found, expected, "damaged: {damaged:?}, newer: {newer}");
 }
 
-fn arbitrary_mark(input: &mut Input<'_>) -> LogCheckpoint {
+fn arbitrary_checkpoint(input: &mut FuzzInput<'_>) -> LogCheckpoint {
     let some = |number: u64| (number != 0).then_some(number);
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
     LogCheckpoint {
-        cluster_id: some_cluster(input.u128()),
-        node_id: NodeId(input.number()),
-        incarnation: Incarnation(input.u64()),
-        boot: Boot(input.number()),
-        suspicion: some(input.number()).map(Boot),
-        term: Term(input.number()),
-        vote: some(input.number()).map(NodeId),
+        cluster_id: some_cluster(input.read_u128()),
+        node_id: NodeId(input.read_number()),
+        incarnation: Incarnation(input.read_u64()),
+        boot: Boot(input.read_number()),
+        suspicion: some(input.read_number()).map(Boot),
+        term: Term(input.read_number()),
+        vote: some(input.read_number()).map(NodeId),
         synced: LogBase {
-            id: entry_id(input),
-            checksum: Checksum(input.u32()),
+            id: arbitrary_entry_id(input),
+            checksum: Checksum(input.read_u32()),
         },
-        snapshot: entry_id(input),
-        former_cluster_id: some_cluster(input.u128()),
-        is_old_copy: input.u8() % 2 == 1,
+        snapshot: arbitrary_entry_id(input),
+        former_cluster_id: some_cluster(input.read_u128()),
+        is_old_copy: input.read_u8() % 2 == 1,
     }
 }
 
-fn entry_id(input: &mut Input<'_>) -> EntryId {
+fn arbitrary_entry_id(input: &mut FuzzInput<'_>) -> EntryId {
     EntryId {
-        term: Term(input.number()),
-        index: Index(input.number()),
+        term: Term(input.read_number()),
+        index: Index(input.read_number()),
     }
 }
 

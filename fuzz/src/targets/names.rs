@@ -10,13 +10,13 @@ use domain::config::{Client, GrayRule, RuleKind};
 use domain::model::validate::{self, Attributes};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId};
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Checks the validation and round-tripping of config keys, gray rules and MD5 digests.
 pub fn check(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let texts: Vec<String> = (0..4).map(|_| input.read_string()).collect();
-    let rest = String::from_utf8_lossy(input.rest()).into_owned();
+    let rest = String::from_utf8_lossy(input.remaining_bytes()).into_owned();
     check_config_key(&texts[0], &texts[1], &texts[2]);
     check_config_fields(&texts, &rest);
     check_gray_rule(&texts[0], &texts[1], &texts[2]);

@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use domain::distro::{IncompleteData, Message, OriginDigest};
+use domain::distro::{IncompleteRegistryStatus, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
-    RecordKey, Revision, Stamp,
+    RecordKey, Revision, Timestamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
-use engine::discovery::wire::{decode_forward, decode_message, encode_forward, encode_message};
+use engine::discovery::wire::{decode_forward_frame, decode_message, encode_forward_frame, encode_message};
 use engine::discovery::{InstanceOperation, OperationKind, OperationResult};
 
 use crate::alloc::assert_memory_limit;
@@ -31,9 +31,9 @@ pub fn check(data: &[u8]) {
     if let Ok(Some(message)) = message {
         assert_eq!(decode_message(encode_message(&message)), Ok(Some(message)));
     }
-    let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward(frame));
+    let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward_frame(frame));
     if let Ok(Some(forward)) = forward {
-        assert_eq!(decode_forward(encode_forward(&forward)), Ok(Some(forward)));
+        assert_eq!(decode_forward_frame(encode_forward_frame(&forward)), Ok(Some(forward)));
     }
 }
 
@@ -46,7 +46,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
     for (number, frame) in forwarded_request_frames().iter().enumerate() {
         seeds.push((
             format!("seed-forward-{number:02}"),
-            encode_forward(frame).to_vec(),
+            encode_forward_frame(frame).to_vec(),
         ));
     }
     seeds
@@ -56,8 +56,8 @@ const ORIGIN: Origin = Origin { node: 2, boot: 7 };
 
 fn sample_messages() -> Vec<Message> {
     let times = LogicalTimes {
-        lists: Stamp(1_790_000_060_000),
-        records: Stamp(1_790_000_000_000),
+        lists: Timestamp(1_790_000_060_000),
+        records: Timestamp(1_790_000_000_000),
     };
     let heard = |absent_ms| OriginDigest {
         origin: ORIGIN,
@@ -71,7 +71,7 @@ fn sample_messages() -> Vec<Message> {
         Message::Hello {
             origin: ORIGIN,
             known_revision: Some((Origin { node: 1, boot: 3 }, Revision(12))),
-            incomplete: Some(IncompleteData {
+            incomplete: Some(IncompleteRegistryStatus {
                 remaining_wait_ms: 14_000,
             }),
         },
@@ -139,8 +139,8 @@ fn sample_deltas() -> Vec<Delta> {
                 owner,
             },
             revision: Revision(number.into()),
-            written: body.map(|body| (Stamp(1_790_000_000_000), body)),
-            service_stamp: Stamp(1_790_000_000_001),
+            written: body.map(|body| (Timestamp(1_790_000_000_000), body)),
+            service_stamp: Timestamp(1_790_000_000_001),
         })
         .collect()
 }
@@ -183,8 +183,8 @@ fn forwarded_request_frames() -> Vec<Frame> {
     let requests = operations.map(|kind| {
         Frame::Request(Request {
             id: 300,
-            received_stamp: Stamp(1_790_000_000_000),
-            highest_known_stamp: Stamp(1_789_999_999_000),
+            received_timestamp: Timestamp(1_790_000_000_000),
+            highest_known_timestamp: Timestamp(1_789_999_999_000),
             operation: InstanceOperation {
                 service: sample_service("orders"),
                 endpoint: Endpoint::new("host.example", 80, "c1"),

@@ -16,13 +16,13 @@ use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
     EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase,
-    Message, NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork,
+    Message, NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotTask,
     Status, Term, Token,
 };
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 use crate::messages::{
-    ReceiverState, arbitrary_membership, arbitrary_message, incarnation, member, membership,
+    ReceiverState, arbitrary_membership, arbitrary_message, node_incarnation, build_member, membership_with_voters,
 };
 use crate::mutate::SplitMix64;
 
@@ -33,15 +33,15 @@ const OWN_ID: NodeId = NodeId(1);
 
 /// Drives one Raft node with actions derived from the input, and checks its safety invariants.
 pub fn check(data: &[u8]) {
-    let mut input = Input::new(data);
-    let mut node = Node::new(&mut input);
+    let mut input = FuzzInput::new(data);
+    let mut node = SimulatedNode::new(&mut input);
     for _ in 0..STEPS_MAX {
         if input.is_empty() {
             break;
         }
         node.perform_arbitrary_action(&mut input);
         // Sometimes run several actions before collecting the Raft node's output.
-        if !input.one_in(6) {
+        if !input.chance_one_in(6) {
             node.process_effects();
         }
     }
@@ -54,7 +54,7 @@ pub fn check(data: &[u8]) {
 
 /// Contents of the simulated disk.
 #[derive(Clone, Debug, Default)]
-struct Disk {
+struct SimulatedDisk {
     log: ReceiverState,
     /// The membership in effect at the log's compaction point.
     configuration: Configuration,
@@ -63,7 +63,7 @@ struct Disk {
     snapshot: Option<SnapshotMeta>,
 }
 
-impl Disk {
+impl SimulatedDisk {
     fn last_index(&self) -> Index {
         Index(self.log.last_index())
     }
@@ -130,7 +130,7 @@ impl Disk {
                 "a cut beside the log"
             );
             if let Some((_, configuration)) = self
-                .configurations()
+                .stored_memberships()
                 .into_iter()
                 .rfind(|(at, _)| *at <= base.id.index)
             {
@@ -152,7 +152,7 @@ impl Disk {
     /// True if the log writer would abort the process instead of writing entries with a different checksum chain. Only
     /// a faulty leader can cause this, and only if entries are replaced whose predecessor is no longer in memory. In
     /// all other cases the core drops such entries itself.
-    fn would_abort(&self, persist: &Persist) -> bool {
+    fn would_abort_on_write(&self, persist: &Persist) -> bool {
         let Some((from, first)) = persist.truncate_from.zip(persist.entries.first()) else {
             return false;
         };
@@ -160,7 +160,7 @@ impl Disk {
         persist.reset_to.is_none() && before.is_none_or(|before| before.checksum != first.previous)
     }
 
-    fn configurations(&self) -> Vec<(Index, Configuration)> {
+    fn stored_memberships(&self) -> Vec<(Index, Configuration)> {
         let base = self.log.base.id.index;
         let is_known = base.0 > 0 || !self.configuration.members.is_empty();
         let at_base = is_known.then(|| (base, self.configuration.clone()));
@@ -199,7 +199,7 @@ impl Disk {
             sizes: Vec::new(),
             last: last.id,
             last_checksum: last.checksum,
-            configurations: self.configurations(),
+            configurations: self.stored_memberships(),
             applied: applied.max(base.id.index),
             snapshot: self.snapshot.clone(),
             suspicion: self.suspicion,
@@ -210,15 +210,15 @@ impl Disk {
 // --- the node -------------------------------------------------------------------------------------
 
 /// A Raft node with its simulated disk and state machine.
-struct Node {
+struct SimulatedNode {
     raft: Raft,
     config: Config,
     seed: u64,
     boot: u64,
     /// The data that would survive a crash now.
-    disk: Disk,
+    disk: SimulatedDisk,
     /// The data after all issued writes, as in the page cache.
-    page_cache: Disk,
+    page_cache: SimulatedDisk,
     /// Writes that were issued and are not confirmed yet.
     queue: VecDeque<Persist>,
     token: Token,
@@ -237,16 +237,16 @@ struct Node {
     status: Status,
 }
 
-impl Node {
-    fn new(input: &mut Input<'_>) -> Node {
-        let choice = input.u8();
-        let config = config(input);
+impl SimulatedNode {
+    fn new(input: &mut FuzzInput<'_>) -> SimulatedNode {
+        let choice = input.read_u8();
+        let config = small_limits_config(input);
         let disk = initial_disk(choice);
         let applied = disk.log.base.id.index;
-        let seed = u64::from(input.u8());
+        let seed = u64::from(input.read_u8());
         let raft = start_raft(config, 1, disk.recovered_state(applied), seed);
         let status = raft.status();
-        Node {
+        SimulatedNode {
             raft,
             config,
             seed,
@@ -267,8 +267,8 @@ impl Node {
         }
     }
 
-    fn perform_arbitrary_action(&mut self, input: &mut Input<'_>) {
-        match input.u8() % 32 {
+    fn perform_arbitrary_action(&mut self, input: &mut FuzzInput<'_>) {
+        match input.read_u8() % 32 {
             0..=2 => (0..=input.number_below(8)).for_each(|_| self.raft.step(Step::Tick)),
             3..=14 => {
                 let message = arbitrary_message(input, &self.receiver_state());
@@ -276,25 +276,25 @@ impl Node {
             }
             15 | 16 => self.propose(input),
             17 => self.change_membership(input),
-            18 => self.read(input),
+            18 => self.request_read(input),
             19 => {
                 let (id, to) = (
                     ProposalId(self.next_request_id()),
-                    input.read_bool().then(|| NodeId(u64::from(input.u8() % 5))),
+                    input.read_bool().then(|| NodeId(u64::from(input.read_u8() % 5))),
                 );
                 self.raft.step(Step::Transfer { id, to });
             }
             20..=23 => self.confirm_writes(1 + input.number_below(3)),
-            24 => self.apply(input),
+            24 => self.apply_committed(input),
             25 => {
-                let index = self.applied.0.saturating_sub(u64::from(input.u8() % 4));
+                let index = self.applied.0.saturating_sub(u64::from(input.read_u8() % 4));
                 self.raft.step(Step::Compact(Index(index)));
             }
             26 | 27 => self.complete_disk_read(input),
             28 => self.complete_snapshot_work(input),
             29 => self
                 .raft
-                .step(Step::Unreachable(NodeId(u64::from(input.u8() % 5)))),
+                .step(Step::Unreachable(NodeId(u64::from(input.read_u8() % 5)))),
             30 => {
                 let space = [
                     DiskSpaceLevel::Ample,
@@ -304,7 +304,7 @@ impl Node {
                 ][input.number_below(4)];
                 self.raft.step(Step::Space(space));
             }
-            _ if input.one_in(4) => {
+            _ if input.chance_one_in(4) => {
                 self.process_effects();
                 self.restart(input.number_below(4));
             }
@@ -325,7 +325,7 @@ impl Node {
         self.next_id
     }
 
-    fn propose(&mut self, input: &mut Input<'_>) {
+    fn propose(&mut self, input: &mut FuzzInput<'_>) {
         let proposals = (0..input.number_below(3)).map(|_| Proposal {
             id: ProposalId(self.next_request_id()),
             payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
@@ -335,13 +335,13 @@ impl Node {
         self.raft.step(Step::Propose(proposals));
     }
 
-    fn change_membership(&mut self, input: &mut Input<'_>) {
-        let id = 1 + u64::from(input.u8() % 4);
-        let mut member = member(id);
-        if input.one_in(8) {
+    fn change_membership(&mut self, input: &mut FuzzInput<'_>) {
+        let id = 1 + u64::from(input.read_u8() % 4);
+        let mut member = build_member(id);
+        if input.chance_one_in(8) {
             member.address = input.read_string();
         }
-        let change = match input.u8() % 3 {
+        let change = match input.read_u8() % 3 {
             0 => Change::Add(member),
             1 => Change::Remove(NodeId(id)),
             _ => Change::Readdress(member),
@@ -350,7 +350,7 @@ impl Node {
         self.raft.step(Step::Change { id, change });
     }
 
-    fn read(&mut self, input: &mut Input<'_>) {
+    fn request_read(&mut self, input: &mut FuzzInput<'_>) {
         let ids: Vec<ReadId> = (0..input.number_below(4))
             .map(|_| ReadId(self.next_request_id()))
             .collect();
@@ -358,17 +358,17 @@ impl Node {
         self.raft.step(Step::ReadIndex(ids));
     }
 
-    fn apply(&mut self, input: &mut Input<'_>) {
+    fn apply_committed(&mut self, input: &mut FuzzInput<'_>) {
         let waiting = self.emitted.0.saturating_sub(self.applied.0);
         if waiting == 0 || self.installing.is_some() {
             return;
         }
-        self.applied = Index(self.applied.0 + 1 + input.u8() as u64 % waiting);
+        self.applied = Index(self.applied.0 + 1 + input.read_u8() as u64 % waiting);
         self.raft.step(Step::Applied(self.applied));
     }
 
     /// Completes a disk read: correctly, with `Loaded::Gone`, or with entries that are not from the log.
-    fn complete_disk_read(&mut self, input: &mut Input<'_>) {
+    fn complete_disk_read(&mut self, input: &mut FuzzInput<'_>) {
         if self.loads.is_empty() {
             return;
         }
@@ -376,7 +376,7 @@ impl Node {
         let Some(load) = self.loads.remove(place) else {
             return;
         };
-        let result = match (load.target, input.u8()) {
+        let result = match (load.target, input.read_u8()) {
             (_, 0xf8..) => LoadResult::Gone,
             (LoadTarget::Entries { range, bytes_max }, odd) => {
                 let first = range.start.0.saturating_sub(u64::from(odd == 0xf7));
@@ -427,7 +427,7 @@ impl Node {
         }
     }
 
-    fn complete_snapshot_work(&mut self, input: &mut Input<'_>) {
+    fn complete_snapshot_work(&mut self, input: &mut FuzzInput<'_>) {
         if let Some(meta) = self.installing.take() {
             (self.applied, self.emitted) = (meta.last.index, meta.last.index);
             self.raft.step(Step::Installed(meta));
@@ -439,7 +439,7 @@ impl Node {
         let point = self.disk.log.log_position_at(self.applied.0);
         let known = self.raft.configuration_at(self.applied).cloned();
         let meta = match (point, known) {
-            (Some(point), Some(configuration)) if self.applied >= at_least && !input.one_in(4) => {
+            (Some(point), Some(configuration)) if self.applied >= at_least && !input.chance_one_in(4) => {
                 Some(SnapshotMeta {
                     last: point.id,
                     checksum: point.checksum,
@@ -505,7 +505,7 @@ impl Node {
         if effects
             .persist
             .as_ref()
-            .is_some_and(|persist| self.page_cache.would_abort(persist))
+            .is_some_and(|persist| self.page_cache.would_abort_on_write(persist))
         {
             self.restart(usize::MAX);
             return;
@@ -549,8 +549,8 @@ impl Node {
         }
         match effects.snapshot {
             None => {}
-            Some(SnapshotWork::Create { at_least }) => self.pending_snapshot = Some(at_least),
-            Some(SnapshotWork::Install(meta)) => {
+            Some(SnapshotTask::Create { at_least }) => self.pending_snapshot = Some(at_least),
+            Some(SnapshotTask::Install(meta)) => {
                 assert!(
                     self.disk.log.base.id == meta.last,
                     "an install before the log starts there"
@@ -637,15 +637,15 @@ impl Node {
 fn start_raft(config: Config, boot: u64, recovered: RecoveredState, seed: u64) -> Raft {
     let identity = Identity {
         id: OWN_ID,
-        incarnation: incarnation(1),
+        incarnation: node_incarnation(1),
         boot: Boot(boot),
     };
     Raft::new(config, identity, recovered, seed).expect("a sound configuration")
 }
 
 /// Returns a Raft configuration with limits small enough for the fuzzer to reach.
-fn config(input: &mut Input<'_>) -> Config {
-    let choice = input.u8();
+fn small_limits_config(input: &mut FuzzInput<'_>) -> Config {
+    let choice = input.read_u8();
     Config {
         heartbeat_ticks: 2,
         election_ticks: 5,
@@ -665,15 +665,15 @@ fn config(input: &mut Input<'_>) -> Config {
 
 /// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
 /// healthy or suspected of data loss, with a log that starts at the beginning or later.
-fn initial_disk(choice: u8) -> Disk {
-    let mut disk = Disk {
+fn initial_disk(choice: u8) -> SimulatedDisk {
+    let mut disk = SimulatedDisk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),
-        ..Disk::default()
+        ..SimulatedDisk::default()
     };
     let configuration = match choice & 3 {
-        0 => membership([1, 2, 3]),
-        1 => membership([1]),
-        2 => arbitrary_membership(&mut Input::new(&[0x07, 0xf5])),
+        0 => membership_with_voters([1, 2, 3]),
+        1 => membership_with_voters([1]),
+        2 => arbitrary_membership(&mut FuzzInput::new(&[0x07, 0xf5])),
         _ => return disk,
     };
     let base = LogBase {
@@ -712,7 +712,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
         let mut rng = SplitMix64::new(u64::from(n));
         let length = 300 + rng.next_below(900);
-        let mut bytes = rng.bytes(length);
+        let mut bytes = rng.random_bytes(length);
         bytes[0] = n;
         (format!("seed-{n:02}"), bytes)
     };

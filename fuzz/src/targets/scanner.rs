@@ -9,8 +9,8 @@
 use storage::journal::{BatchItem, JournalScan, scan, scan_items};
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 
 /// Maximum number of batches in a generated WAL file.
 const BATCHES_MAX: usize = 12;
@@ -21,7 +21,7 @@ type Operation = (u64, Vec<u8>, Vec<u8>, bool);
 /// Checks the WAL file scanner against a reference reader, and on corrupted files.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
-    check_generated_journal(data);
+    check_generated_wal_file(data);
 }
 
 // --- any bytes ------------------------------------------------------------------------------------
@@ -78,7 +78,7 @@ fn to_operation(item: &BatchItem<'_>) -> Operation {
 fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     let (mut batches, mut end, mut operations) = (0, 0, Vec::new());
     let mut last = None;
-    while let Some((sequence, length, more)) = reference_batch(&data[end..]) {
+    while let Some((sequence, length, more)) = parse_reference_batch(&data[end..]) {
         let follows = last.is_none_or(|last| sequence > last && sequence - last <= 1 << 32);
         if !follows || sequence >= 1 << 62 {
             break;
@@ -91,7 +91,7 @@ fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     (batches, end as u64, operations)
 }
 
-fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
+fn parse_reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
     let number = |at: usize, length: usize| {
         let bytes = data.get(at..at + length)?;
         Some(
@@ -134,38 +134,38 @@ fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
 // --- a journal ------------------------------------------------------------------------------------
 
 /// A generated fjall WAL file, with the offsets of its batches.
-struct Journal {
+struct GeneratedWalFile {
     bytes: Vec<u8>,
     /// Beginning and end of each batch, and the number of operations up to its end.
     batches: Vec<(usize, usize, usize)>,
     operations: Vec<Operation>,
 }
 
-fn check_generated_journal(data: &[u8]) {
-    let mut input = Input::new(data);
-    let journal = Journal::write(&mut input);
+fn check_generated_wal_file(data: &[u8]) {
+    let mut input = FuzzInput::new(data);
+    let journal = GeneratedWalFile::write(&mut input);
     let whole = scan_all(&journal.bytes);
     assert_eq!(whole.1, journal.operations);
     assert!(whole.0.bad.is_none());
     let mut bytes = journal.bytes.clone();
     for _ in 0..1 + input.number_below(3) {
-        if let Some(damage) = Damage::choose(&mut input, journal.bytes.len()) {
+        if let Some(damage) = FileCorruption::from_input(&mut input, journal.bytes.len()) {
             damage.apply(&mut bytes);
         }
     }
     journal.assert_scan_returns_prefix(&bytes);
 }
 
-impl Journal {
-    fn write(input: &mut Input<'_>) -> Journal {
-        let mut journal = Journal {
+impl GeneratedWalFile {
+    fn write(input: &mut FuzzInput<'_>) -> GeneratedWalFile {
+        let mut journal = GeneratedWalFile {
             bytes: Vec::new(),
             batches: Vec::new(),
             operations: Vec::new(),
         };
-        let mut sequence = u64::from(input.u32());
+        let mut sequence = u64::from(input.read_u32());
         for _ in 0..1 + input.number_below(BATCHES_MAX) {
-            sequence += 1 + u64::from(input.u8());
+            sequence += 1 + u64::from(input.read_u8());
             let operations: Vec<Operation> = (0..1 + input.number_below(4))
                 .map(|_| arbitrary_operation(input))
                 .collect();
@@ -211,11 +211,11 @@ impl Journal {
     }
 }
 
-fn arbitrary_operation(input: &mut Input<'_>) -> Operation {
-    let keyspace = u64::from(input.u8() % 3);
-    let removed = input.one_in(8);
+fn arbitrary_operation(input: &mut FuzzInput<'_>) -> Operation {
+    let keyspace = u64::from(input.read_u8() % 3);
+    let removed = input.chance_one_in(8);
     let key_length = input.number_below(12);
-    let key = input.bytes(key_length).to_vec();
+    let key = input.read_bytes(key_length).to_vec();
     let value = if removed {
         Vec::new()
     } else {

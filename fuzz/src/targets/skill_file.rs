@@ -7,8 +7,8 @@
 use domain::ai::skill::{self, FILES_MAX, File, Files, SKILL_MD_FILE_NAME, Skill, UNPACKED_BYTES_MAX};
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the input: all files, and a vector that grows by doubling.
 const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
@@ -16,7 +16,7 @@ const UNPACKING_BYTES: usize = 3 * UNPACKED_BYTES_MAX;
 /// Checks that unpacking a skill archive respects the size and path limits, and that skills round-trip.
 pub fn check(data: &[u8]) {
     unpack(data);
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let files = arbitrary_skill_files(&mut input);
     let mut packed = skill::pack_files(&files, "tidy/").expect("a few small files");
     if let Some(found) = unpack(&packed).and_then(|files| Skill::from_files(files).ok()) {
@@ -25,7 +25,7 @@ pub fn check(data: &[u8]) {
         let again = Skill::from_files(unpack(&stored).expect("files")).expect("a skill");
         assert_eq!(again, found);
     }
-    if let Some(damage) = Damage::choose(&mut input, packed.len()) {
+    if let Some(damage) = FileCorruption::from_input(&mut input, packed.len()) {
         damage.apply(&mut packed);
         unpack(&packed);
     }
@@ -46,7 +46,7 @@ fn unpack(packed: &[u8]) -> Option<Files> {
 }
 
 /// Generates a skill with typical front matter, and other files.
-fn arbitrary_skill_files(input: &mut Input<'_>) -> Files {
+fn arbitrary_skill_files(input: &mut FuzzInput<'_>) -> Files {
     let mut files = Files::new();
     let head = input.read_string();
     let main = format!(

@@ -9,8 +9,8 @@ use raft::{Checksum, Configuration, EntryId, Incarnation, Index, LogBase, Member
 use storage::snapshot::SnapshotStream;
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 
 /// Memory allowed in addition to the input: the membership and the current block are copied once.
 const OVERHEAD_BYTES: usize = 16 << 10;
@@ -57,15 +57,15 @@ fn read_snapshot(data: &[u8]) -> SnapshotReadResult {
 }
 
 fn check_generated_file(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let point = LogBase {
         id: EntryId {
-            term: Term(input.number()),
-            index: Index(input.number()),
+            term: Term(input.read_number()),
+            index: Index(input.read_number()),
         },
-        checksum: Checksum(input.u32()),
+        checksum: Checksum(input.read_u32()),
     };
-    let configuration = membership(1 + input.number_below(3) as u64);
+    let configuration = sample_membership(1 + input.number_below(3) as u64);
     let rows = arbitrary_rows(&mut input);
     let file = encode_snapshot(point, &configuration, &rows, 1 + input.number_below(200));
     let whole = read_snapshot(&file);
@@ -74,12 +74,12 @@ fn check_generated_file(data: &[u8]) {
     assert_eq!(whole.rows, rows);
     let mut damaged = file.clone();
     for _ in 0..1 + input.number_below(3) {
-        if let Some(damage) = Damage::choose(&mut input, file.len()) {
+        if let Some(damage) = FileCorruption::from_input(&mut input, file.len()) {
             damage.apply(&mut damaged);
         }
     }
-    if input.one_in(8) {
-        damaged.push(input.u8());
+    if input.chance_one_in(8) {
+        damaged.push(input.read_u8());
     }
     if damaged == file {
         return;
@@ -92,7 +92,7 @@ fn check_generated_file(data: &[u8]) {
     }
 }
 
-pub(super) fn arbitrary_rows(input: &mut Input<'_>) -> Vec<Row> {
+pub(super) fn arbitrary_rows(input: &mut FuzzInput<'_>) -> Vec<Row> {
     let mut key = vec![1, 0];
     let mut rows = Vec::new();
     for _ in 0..input.number_below(20) {
@@ -106,7 +106,7 @@ pub(super) fn arbitrary_rows(input: &mut Input<'_>) -> Vec<Row> {
     rows
 }
 
-pub(super) fn membership(voters: u64) -> Configuration {
+pub(super) fn sample_membership(voters: u64) -> Configuration {
     let member = |id| Member {
         id: NodeId(id),
         incarnation: Incarnation(70 + id),
@@ -172,19 +172,19 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         checksum: Checksum(0xabcd),
     };
     let rows: Vec<Row> = (0..5).map(|n| (vec![1, n], vec![n; 30])).collect();
-    let one = encode_snapshot(point, &membership(1), &rows, 1 << 10);
-    let many = encode_snapshot(point, &membership(3), &rows, 1);
+    let one = encode_snapshot(point, &sample_membership(1), &rows, 1 << 10);
+    let many = encode_snapshot(point, &sample_membership(3), &rows, 1);
     let mut flipped = many.clone();
     flipped[many.len() / 2] ^= 4;
     let mut backwards = rows.clone();
     backwards.swap(1, 3);
-    let mut huge = encode_snapshot(point, &membership(1), &[], 1);
+    let mut huge = encode_snapshot(point, &sample_membership(1), &[], 1);
     let trailer = huge.len() - 24;
     huge[trailer..trailer + 4].copy_from_slice(&(60u32 << 20).to_le_bytes());
     let seeds = [
         (
             "seed-empty-tables",
-            encode_snapshot(point, &membership(1), &[], 1),
+            encode_snapshot(point, &sample_membership(1), &[], 1),
         ),
         ("seed-cut", one[..one.len() - 10].to_vec()),
         ("seed-one-block", one),
@@ -192,7 +192,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         ("seed-flipped", flipped),
         (
             "seed-backwards",
-            encode_snapshot(point, &membership(1), &backwards, 1 << 10),
+            encode_snapshot(point, &sample_membership(1), &backwards, 1 << 10),
         ),
         ("seed-huge-block", huge),
         ("seed-written", (0..250).collect()),
@@ -210,7 +210,7 @@ mod tests {
     fn reference_writer_matches_storage() {
         let dir = tempfile::tempdir().expect("a folder");
         let mut directory = storage::DataDir::open(dir.path()).expect("a folder");
-        let configuration = membership(1);
+        let configuration = sample_membership(1);
         let (cluster, incarnation) = (storage::ClusterId(1), Incarnation(71));
         directory
             .begin_init(NodeId(1), incarnation, Some(cluster))

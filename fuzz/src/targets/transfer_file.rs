@@ -4,7 +4,7 @@
 //! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
 
 use migration::item::{Item, SourceEvent};
-use migration::r_nacos::{MAGIC, read_transfer};
+use migration::r_nacos::{MAGIC, read_export_file};
 
 use crate::alloc::assert_memory_limit;
 
@@ -19,7 +19,7 @@ pub fn check(data: &[u8]) {
         let mut items = Vec::new();
         // Parse errors are allowed; only a panic or excessive memory usage fails the check.
         drop(assert_memory_limit("a transfer file", bytes_max, || {
-            read_transfer(file, &mut |found| {
+            read_export_file(file, &mut |found| {
                 items.extend(match found {
                     SourceEvent::Item(item) => Some(item),
                     SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,

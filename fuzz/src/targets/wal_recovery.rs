@@ -21,9 +21,9 @@ use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, P
 use storage::mark::{CheckpointSlots, LogCheckpoint};
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
-use crate::damage::Damage;
-use crate::input::Input;
-use crate::messages::{incarnation, membership};
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
+use crate::messages::{node_incarnation, membership_with_voters};
 
 const CLUSTER: ClusterId = ClusterId(0xc1);
 const ROWS_TABLE: Table = Table(1);
@@ -38,13 +38,13 @@ const CORRUPTIONS_MAX: usize = 3;
 /// Corrupts a data directory as the input specifies, opens it twice, and checks the recovered data.
 pub fn check(data: &[u8]) {
     ignore_third_party_panics();
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let images = data_dir_images();
     let image = &images[input.number_below(images.len())];
     let files = image.corrupted_files(&mut input);
     let dir = super::temp_dir();
     image.write(dir.path(), &files);
-    let mark = readable_mark(&files);
+    let mark = readable_checkpoint(&files);
     let first = image.open(dir.path(), &files, mark);
     let second = image.open(dir.path(), &files, mark);
     match first {
@@ -93,20 +93,20 @@ struct DataDirImage {
 // --- invariants -----------------------------------------------------------------------------------
 
 impl DataDirImage {
-    fn corrupted_files(&self, input: &mut Input<'_>) -> Vec<FileImage> {
+    fn corrupted_files(&self, input: &mut FuzzInput<'_>) -> Vec<FileImage> {
         let mut files = self.files.clone();
         for _ in 0..input.number_below(CORRUPTIONS_MAX + 1) {
             // Half of the corruptions target the files that recovery depends on most.
-            let chosen = match input.u8() {
+            let chosen = match input.read_u8() {
                 0..=95 => files.iter().position(|file| file.name.ends_with(&self.journal)),
                 96..=127 => files.iter().position(|file| file.name == Path::new("mark")),
                 other => Some(usize::from(other) % files.len()),
             };
             let file = &mut files[chosen.expect("journal and mark are there")];
-            if let Some(damage) = Damage::choose(input, file.bytes.len()) {
+            if let Some(damage) = FileCorruption::from_input(input, file.bytes.len()) {
                 damage.apply(&mut file.bytes);
                 file.length = match damage {
-                    Damage::Truncate { length } if input.read_bool() => length as u64,
+                    FileCorruption::Truncate { length } if input.read_bool() => length as u64,
                     _ => file.length,
                 };
             }
@@ -115,7 +115,7 @@ impl DataDirImage {
     }
 
     fn open(&self, dir: &Path, files: &[FileImage], mark: Option<LogCheckpoint>) -> OpenOutcome {
-        let opened = match DataDir::open(dir).and_then(|directory| directory.start(options())) {
+        let opened = match DataDir::open(dir).and_then(|directory| directory.start(storage_options())) {
             Ok(opened) => opened,
             Err(error) => {
                 assert!(error.to_string().len() > 20, "refused without a word: {error}");
@@ -212,7 +212,7 @@ impl DataDirImage {
 }
 
 /// The vote and fsync position that can still be read after the corruption.
-fn readable_mark(files: &[FileImage]) -> Option<LogCheckpoint> {
+fn readable_checkpoint(files: &[FileImage]) -> Option<LogCheckpoint> {
     match CheckpointSlots::parse(file_content(files, "mark")) {
         CheckpointSlots::Read { mark, .. } => Some(mark),
         CheckpointSlots::Missing | CheckpointSlots::Lost => None,
@@ -238,7 +238,7 @@ fn data_dir_images() -> &'static [DataDirImage] {
 }
 
 /// A running log writer.
-struct Writer {
+struct RunningLogWriter {
     handle: Option<WriterHandle>,
     completions: mpsc::Receiver<WriterEvent>,
     token: u64,
@@ -246,7 +246,7 @@ struct Writer {
     entries: Vec<Entry>,
 }
 
-impl Writer {
+impl RunningLogWriter {
     fn persist(&mut self, persist: Persist) {
         self.token += 1;
         let token = Token(self.token);
@@ -287,12 +287,12 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let dir = super::temp_dir();
     let mut directory = DataDir::open(dir.path()).expect("a folder");
     directory
-        .begin_init(NodeId(1), incarnation(1), Some(CLUSTER))
+        .begin_init(NodeId(1), node_incarnation(1), Some(CLUSTER))
         .expect("begun");
     directory
-        .finish_init(CLUSTER, Some(&membership([1, 2, 3])))
+        .finish_init(CLUSTER, Some(&membership_with_voters([1, 2, 3])))
         .expect("formed");
-    let opened = directory.start(options()).expect("open");
+    let opened = directory.start(storage_options()).expect("open");
     let boot = opened.identity.boot;
     let founding = opened
         .reader
@@ -302,7 +302,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let handle = opened.writer.start(move |completion| {
         let _ = completed.send(completion);
     });
-    let mut writer = Writer {
+    let mut writer = RunningLogWriter {
         handle: Some(handle.expect("a thread")),
         completions,
         token: 0,
@@ -312,7 +312,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         },
         entries: founding,
     };
-    let journal = newest_journal(&dir.path().join("wal"));
+    let journal = newest_wal_file(&dir.path().join("wal"));
     let mut batches = Vec::new();
     let mut hard = opened.recovered.hard_state;
     for batch in 0..BATCHES {
@@ -338,7 +338,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let applied = Index(1 + BATCH_ENTRIES * BATCHES / 2);
     apply_entries(&opened.tables, &writer.entries, applied);
     if is_cut {
-        let configuration = membership([1, 2, 3]);
+        let configuration = membership_with_voters([1, 2, 3]);
         let meta = opened
             .snapshots
             .create_from_view(&opened.tables.view(), &configuration)
@@ -364,7 +364,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     }
     // Files copied at this point look as they would after a crash: they contain everything written, synced or not.
     let (directories, files) = read_files(dir.path());
-    let mark = readable_mark(&files).expect("a mark");
+    let mark = readable_checkpoint(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {
         handle.close();
     }
@@ -400,7 +400,7 @@ fn apply_entries(tables: &storage::Tables, entries: &[Entry], applied: Index) {
 }
 
 /// Options that report sufficient disk space, regardless of the actual disk.
-fn options() -> Options {
+fn storage_options() -> Options {
     let volume = Volume {
         free_bytes: 1 << 40,
         total_bytes: 1 << 41,
@@ -411,7 +411,7 @@ fn options() -> Options {
     }
 }
 
-fn newest_journal(database: &Path) -> PathBuf {
+fn newest_wal_file(database: &Path) -> PathBuf {
     let files = fs::read_dir(database)
         .expect("readable")
         .flatten()
@@ -545,13 +545,13 @@ mod tests {
         let mut seen = [0; 3];
         let mut rng = crate::mutate::SplitMix64::new(7);
         for _ in 0..80 {
-            let data = rng.bytes(24);
-            let mut input = Input::new(&data);
+            let data = rng.random_bytes(24);
+            let mut input = FuzzInput::new(&data);
             let image = &data_dir_images()[input.number_below(data_dir_images().len())];
             let files = image.corrupted_files(&mut input);
             let dir = super::super::temp_dir();
             image.write(dir.path(), &files);
-            match image.open(dir.path(), &files, readable_mark(&files)) {
+            match image.open(dir.path(), &files, readable_checkpoint(&files)) {
                 OpenOutcome::Healthy { .. } => seen[0] += 1,
                 OpenOutcome::Suspect => seen[1] += 1,
                 OpenOutcome::Refused => seen[2] += 1,

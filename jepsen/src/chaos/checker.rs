@@ -49,7 +49,7 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
     let all: Vec<&Operation> = operations
         .iter()
         .copied()
-        .filter(|operation| is_informative(operation))
+        .filter(|operation| constrains_linearization(operation))
         .collect();
     let seen: HashSet<u32> = all.iter().copied().flat_map(observed_value).collect();
     let without_unseen: Vec<&Operation> = all
@@ -69,7 +69,7 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
 }
 
 /// Rejected operations had no effect, and a read without a response gives no information.
-fn is_informative(operation: &Operation) -> bool {
+fn constrains_linearization(operation: &Operation) -> bool {
     match operation.answer {
         OperationResult::Refused => false,
         OperationResult::Unknown => operation.action != Action::Read,
@@ -88,7 +88,7 @@ fn observed_value(operation: &Operation) -> Option<u32> {
 
 /// Returns the value of the register after this operation, or `None` if its response is impossible for the current
 /// `value`.
-fn apply(operation: &Operation, value: u32) -> Option<u32> {
+fn apply_to_register(operation: &Operation, value: u32) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, OperationResult::Value(read)) => (read == value).then_some(value),
         (Action::Write(new), _) => Some(new),
@@ -119,7 +119,7 @@ impl RegisterState {
         if self.to_be_seen && blind {
             return None;
         }
-        let value = apply(operation, self.value)?;
+        let value = apply_to_register(operation, self.value)?;
         let unknown = operation.answer == OperationResult::Unknown;
         if unknown && value == self.value {
             return None;
@@ -388,7 +388,7 @@ mod tests {
     use crate::chaos::history::HistoryTimestamp;
     use loadtest::content::SeededRng;
 
-    fn operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
+    fn build_operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
         let moment = |order| HistoryTimestamp { order, micros: order };
         Operation {
             client: 0,
@@ -405,78 +405,78 @@ mod tests {
         check_register(&operations.iter().collect::<Vec<_>>())
     }
 
-    fn write(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Write(value), OperationResult::Applied, from, to)
+    fn write_operation(value: u32, from: u64, to: u64) -> Operation {
+        build_operation(Action::Write(value), OperationResult::Applied, from, to)
     }
 
-    fn read(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Read, OperationResult::Value(value), from, to)
+    fn read_operation(value: u32, from: u64, to: u64) -> Operation {
+        build_operation(Action::Read, OperationResult::Value(value), from, to)
     }
 
     #[test]
     fn read_observes_preceding_write() {
         assert_eq!(
-            check_operations(&[write(1, 0, 1), read(1, 2, 3)]),
+            check_operations(&[write_operation(1, 0, 1), read_operation(1, 2, 3)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), read(0, 2, 3)]),
+            check_operations(&[write_operation(1, 0, 1), read_operation(0, 2, 3)]),
             CheckResult::Violation(_)
         ));
         assert_eq!(
-            check_operations(&[write(1, 0, 3), read(0, 1, 2)]),
+            check_operations(&[write_operation(1, 0, 3), read_operation(0, 1, 2)]),
             CheckResult::Linearizable
         );
     }
 
     #[test]
     fn reads_are_monotonic() {
-        let back = [write(1, 0, 1), write(2, 2, 9), read(2, 3, 4), read(1, 5, 6)];
+        let back = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(2, 3, 4), read_operation(1, 5, 6)];
         assert!(matches!(check_operations(&back), CheckResult::Violation(_)));
-        let forth = [write(1, 0, 1), write(2, 2, 9), read(1, 3, 4), read(2, 5, 6)];
+        let forth = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(1, 3, 4), read_operation(2, 5, 6)];
         assert_eq!(check_operations(&forth), CheckResult::Linearizable);
     }
 
     #[test]
     fn unknown_write_applies_at_most_once_after_invocation() {
-        let unknown = |from, to| operation(Action::Write(7), OperationResult::Unknown, from, to);
+        let unknown = |from, to| build_operation(Action::Write(7), OperationResult::Unknown, from, to);
         assert_eq!(
-            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5), read(7, 6, 8)]),
+            check_operations(&[unknown(0, 1), write_operation(1, 2, 3), read_operation(1, 4, 5), read_operation(7, 6, 8)]),
             CheckResult::Linearizable
         );
         assert_eq!(
-            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5)]),
+            check_operations(&[unknown(0, 1), write_operation(1, 2, 3), read_operation(1, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[read(7, 0, 1), unknown(2, 3)]),
+            check_operations(&[read_operation(7, 0, 1), unknown(2, 3)]),
             CheckResult::Violation(_)
         ));
         let twice = [
             unknown(0, 1),
-            read(7, 2, 3),
-            write(1, 4, 5),
-            read(1, 6, 7),
-            read(7, 8, 9),
+            read_operation(7, 2, 3),
+            write_operation(1, 4, 5),
+            read_operation(1, 6, 7),
+            read_operation(7, 8, 9),
         ];
         assert!(matches!(check_operations(&twice), CheckResult::Violation(_)));
     }
 
     #[test]
     fn unread_write_can_explain_cas_mismatch() {
-        let cas = operation(
+        let cas = build_operation(
             Action::Cas { expected: 1, new: 2 },
             OperationResult::Mismatch,
             4,
             5,
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), cas.clone()]),
+            check_operations(&[write_operation(1, 0, 1), cas.clone()]),
             CheckResult::Violation(_)
         ));
-        let unseen = operation(Action::Write(3), OperationResult::Unknown, 2, 3);
+        let unseen = build_operation(Action::Write(3), OperationResult::Unknown, 2, 3);
         assert_eq!(
-            check_operations(&[write(1, 0, 1), unseen, cas]),
+            check_operations(&[write_operation(1, 0, 1), unseen, cas]),
             CheckResult::Linearizable
         );
     }
@@ -484,7 +484,7 @@ mod tests {
     #[test]
     fn only_one_of_two_competing_cas_succeeds() {
         let cas = |new, from, to| {
-            operation(
+            build_operation(
                 Action::Cas { expected: 1, new },
                 OperationResult::Applied,
                 from,
@@ -492,24 +492,24 @@ mod tests {
             )
         };
         assert_eq!(
-            check_operations(&[write(1, 0, 1), cas(2, 2, 3), read(2, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), cas(2, 2, 3), read_operation(2, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
+            check_operations(&[write_operation(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
             CheckResult::Violation(_)
         ));
     }
 
     #[test]
     fn deleted_register_is_absent() {
-        let delete = operation(Action::Delete, OperationResult::Applied, 2, 3);
+        let delete = build_operation(Action::Delete, OperationResult::Applied, 2, 3);
         assert_eq!(
-            check_operations(&[write(1, 0, 1), delete.clone(), read(0, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), delete.clone(), read_operation(0, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), delete, read(1, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), delete, read_operation(1, 4, 5)]),
             CheckResult::Violation(_)
         ));
     }
@@ -575,7 +575,7 @@ mod tests {
                 (Action::Delete, _) if happens => value = ABSENT,
                 _ => {}
             }
-            history.push(operation(
+            history.push(build_operation(
                 action,
                 if unknown {
                     OperationResult::Unknown

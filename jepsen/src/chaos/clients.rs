@@ -249,7 +249,7 @@ impl ClientWorker {
     async fn execute(&mut self, key: u32, node: usize, action: Action) -> OperationResult {
         let client = &mut self.clients[node];
         let id = data_id(key);
-        let invoked = self.history.now();
+        let invoked = self.history.next_timestamp();
         let answer = match action {
             Action::Read => match client.get(&id, true).await {
                 Outcome::Done(None) => OperationResult::Value(ABSENT),
@@ -274,7 +274,7 @@ impl ClientWorker {
                 self.write_result(outcome)
             }
         };
-        let returned = self.history.now();
+        let returned = self.history.next_timestamp();
         if let OperationResult::Value(found) = answer {
             self.seen = (key, found);
         }

@@ -74,7 +74,7 @@ impl Disks {
             if self.off.remove(place) {
                 self.disks[*place].power_on()?;
                 // The disk may have been filled when its power was cut.
-                self.disks[*place].free_space()?;
+                self.disks[*place].remove_filler()?;
             }
         }
         Ok(())
@@ -91,7 +91,7 @@ impl Disks {
     /// Frees the disk space that [`Self::fill`] allocated.
     pub fn free_space(&self, places: &[usize]) -> anyhow::Result<()> {
         for place in places.iter().filter(|place| self.has_power(**place)) {
-            self.disks[*place].free_space()?;
+            self.disks[*place].remove_filler()?;
         }
         Ok(())
     }

@@ -27,7 +27,7 @@ impl ActivityCounts {
         Self {
             successes: history.success_count(),
             compared: history.cas_success_count(),
-            acknowledged: ledger.count(WriteOutcome::Done),
+            acknowledged: ledger.count_with_outcome(WriteOutcome::Done),
             notifications: listeners.notification_count(),
         }
     }
@@ -49,14 +49,14 @@ impl ActivityCounts {
         } = self;
         let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
         let wanted = SUCCESSES_PER_SECOND * seconds;
-        report.require(successes >= wanted, || {
+        report.mark_inconclusive_unless(successes >= wanted, || {
             format!("only {successes} operations succeeded, fewer than {wanted}")
         });
-        report.require(compared > 0, || "no CAS succeeded".to_owned());
-        report.require(acknowledged >= seconds, || {
+        report.mark_inconclusive_unless(compared > 0, || "no CAS succeeded".to_owned());
+        report.mark_inconclusive_unless(acknowledged >= seconds, || {
             format!("only {acknowledged} unique-key writes were acknowledged, expected at least {seconds}")
         });
-        report.require(notifications >= seconds, || {
+        report.mark_inconclusive_unless(notifications >= seconds, || {
             format!("listeners were notified of only {notifications} changes, fewer than {seconds}")
         });
     }
@@ -77,13 +77,13 @@ pub(super) fn check_fault_coverage(
     for group in nemesis.missing_fault_groups(history) {
         report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
-    report.require(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
+    report.mark_inconclusive_unless(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
         "no fault caused a leader change".to_owned()
     });
 }
 
 /// Checks the history of every register for linearizability.
-pub(super) fn check_history(history: &History, report: &mut Report) {
+pub(super) fn check_linearizability(history: &History, report: &mut Report) {
     let operations = history.operations();
     let findings = checker::check(&operations);
     for (key, finding) in &findings {

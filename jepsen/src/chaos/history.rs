@@ -140,7 +140,7 @@ impl History {
     /// IMPORTANT: call this *before* sending a request, and again *after* reading its response. Only then does "A
     /// returned before B was invoked" in the history imply the same in real time, which is the only ordering that the
     /// checker may use.
-    pub fn now(&self) -> HistoryTimestamp {
+    pub fn next_timestamp(&self) -> HistoryTimestamp {
         let order = self.order.fetch_add(1, Ordering::SeqCst);
         HistoryTimestamp {
             order,

@@ -194,7 +194,7 @@ impl Listener {
                 .map(|key| (data_id(key), value(key).map(encode_value)))
                 .collect()
         };
-        let polled = self.history.now();
+        let polled = self.history.next_timestamp();
         let has = has.iter().map(|(id, content)| (id.as_str(), content.as_deref()));
         let reported = match self.clients[node].long_poll(has, POLL_HOLD_TIME).await {
             Outcome::Done(reported) => reported,
@@ -215,7 +215,7 @@ impl Listener {
         let Outcome::Done(found) = client.get(&data_id(key), false).await else {
             return;
         };
-        let returned = self.history.now();
+        let returned = self.history.next_timestamp();
         let found = found.map_or(ABSENT, |found| decode_value(&found).unwrap_or(u32::MAX));
         let on_one_connection = self.clients[node].connection_count() == connections;
         let had = self

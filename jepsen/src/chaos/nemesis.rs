@@ -172,7 +172,7 @@ impl Nemesis {
                 }
                 (whom, HealAction::Heal(links))
             }
-            FaultGroup::Kill => kill(fault, leader, follower, ground)?,
+            FaultGroup::Kill => kill_nodes(fault, leader, follower, ground)?,
             FaultGroup::Pause => {
                 let whom = if fault == Fault::PauseLeader {
                     leader
@@ -280,7 +280,7 @@ fn start_nodes(ground: &mut FaultTargets<'_>, places: &[usize]) -> anyhow::Resul
     Ok(())
 }
 
-fn kill(
+fn kill_nodes(
     fault: Fault,
     leader: usize,
     follower: usize,

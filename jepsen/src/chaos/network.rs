@@ -125,7 +125,7 @@ impl Network {
 
     /// Name of the partition method, for the report.
     #[must_use]
-    pub fn kind(&self) -> &'static str {
+    pub fn method_name(&self) -> &'static str {
         match self.links {
             Links::Namespaces { .. } => "network namespaces",
             Links::Proxy(_) => "TCP proxy",

@@ -8,7 +8,7 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{DataDirImage, FileContent, is_table};
+use crate::image::{DataDirImage, FileContent, is_sst_file};
 use crate::strace::Syscall;
 
 /// Names of stray files: one left by NFS, and one left by a user.
@@ -34,7 +34,7 @@ pub const INJECTED_ERRORS: [Errno; 4] = [
 
 /// A test case: one fault injected into one sample data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Case {
+pub struct FaultCase {
     /// The kind of sample data directory.
     pub sample_kind: SampleKind,
     /// The fault to inject.
@@ -98,7 +98,7 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Case {
+impl fmt::Display for FaultCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = |path: &Path| match path.to_string_lossy() {
             text if text.is_empty() => ".".to_owned(),
@@ -179,7 +179,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
         let tables = image
             .files
             .iter()
-            .filter(|(path, _)| path.starts_with("state") && is_table(path));
+            .filter(|(path, _)| path.starts_with("state") && is_sst_file(path));
         let fullest = tables
             .filter_map(|(path, content)| Some((middle_occurrence(text, content)?, path)))
             .max();
@@ -234,15 +234,15 @@ pub fn syscall_faults(calls: &[Syscall], dir: &Path) -> Vec<Fault> {
 /// Shuffles the cases by the seed, interleaving samples and fault types. Faults in frequently repeated system
 /// calls tend to come late, since they would otherwise dominate a short run.
 #[must_use]
-pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
-    let lot = |case: &Case| {
+pub fn shuffle_and_interleave(cases: Vec<FaultCase>, seed: u64) -> Vec<FaultCase> {
+    let lot = |case: &FaultCase| {
         let weight = match &case.fault {
             Fault::Failing(place, _) => u64::from(place.number),
             _ => 1,
         };
         (case_rng(&case.to_string(), seed).next_u64() >> 32) * weight
     };
-    let mut drawn: Vec<(u64, Case)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
+    let mut drawn: Vec<(u64, FaultCase)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
     drawn.sort_by_key(|(lot, _)| *lot);
     let mut turns: BTreeMap<(SampleKind, &str), usize> = BTreeMap::new();
     let mut ordered = Vec::new();
@@ -278,20 +278,20 @@ pub fn matches_glob(pattern: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::image::tests::image;
+    use crate::image::tests::build_image;
 
-    fn single_node_cases(faults: Vec<Fault>) -> Vec<Case> {
+    fn single_node_cases(faults: Vec<Fault>) -> Vec<FaultCase> {
         let sample_kind = SampleKind::Lone;
         faults
             .into_iter()
-            .map(|fault| Case { sample_kind, fault })
+            .map(|fault| FaultCase { sample_kind, fault })
             .collect()
     }
 
     #[test]
     fn corruption_changes_only_target_file() {
         let table = format!("rows {HISTORY_TEXT} {AUDIT_TEXT}");
-        let sample = image(&[
+        let sample = build_image(&[
             ("state/tables/1", table.as_bytes()),
             ("lock", b""),
             ("version", b"3"),
@@ -327,7 +327,7 @@ mod tests {
 1 1.0 fsync(6</n/db>) = 0 <0.1>
 1 1.0 close(3</n/db/mark>) = 0 <0.1>"#;
         let cases = single_node_cases(syscall_faults(&crate::strace::parse(trace), Path::new("/n/db")));
-        let names = cases.iter().map(Case::to_string);
+        let names = cases.iter().map(FaultCase::to_string);
         let places: Vec<String> = names
             .filter_map(|name| Some(name.strip_prefix("lone:EIO:")?.into()))
             .collect();
@@ -338,16 +338,16 @@ mod tests {
 
     #[test]
     fn short_run_covers_all_fault_kinds_and_depends_on_seed() {
-        let cases = single_node_cases(file_faults(&image(&[
+        let cases = single_node_cases(file_faults(&build_image(&[
             ("a/1", b"one"),
             ("a/2", b"two"),
             ("b/3", b"three"),
         ])));
-        let ordered = interleave(cases.clone(), 1);
+        let ordered = shuffle_and_interleave(cases.clone(), 1);
         let kinds: BTreeSet<&str> = ordered[..6].iter().map(|case| case.fault.kind()).collect();
         assert_eq!((kinds.len(), ordered.len()), (6, cases.len()));
-        assert_eq!(ordered, interleave(cases.clone(), 1));
-        assert_ne!(ordered, interleave(cases, 2));
+        assert_eq!(ordered, shuffle_and_interleave(cases.clone(), 1));
+        assert_ne!(ordered, shuffle_and_interleave(cases, 2));
     }
 
     #[test]

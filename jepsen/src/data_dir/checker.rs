@@ -14,10 +14,10 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::case::{Case, Corruption, EACCES, Fault};
+use super::case::{FaultCase, Corruption, EACCES, Fault};
 use super::sample::ExpectedResponse;
 use crate::api::{Outcome, Reply};
-use crate::image::is_journal_tail;
+use crate::image::is_quarantined_wal_tail;
 
 /// A message about corruption contains one of these keywords.
 const CORRUPTION_KEYWORDS: [&str; 8] = [
@@ -33,7 +33,7 @@ const CORRUPTION_KEYWORDS: [&str; 8] = [
 
 /// How the node behaved in one fault injection case.
 #[derive(Debug, Clone, Default)]
-pub struct Observation {
+pub struct ObservedBehavior {
     /// Each attempt to start the node, in order.
     pub starts: Vec<StartAttempt>,
     /// False if the node never made the system call that should have failed.
@@ -48,7 +48,7 @@ pub struct Observation {
     /// Output of other nodes that have exited.
     pub exited_peers: Vec<String>,
     /// Result of `rnacos recover inspect` on the corrupt directory.
-    pub inspection: Option<Inspection>,
+    pub inspection: Option<InspectCommandResult>,
 }
 
 /// One start of a node.
@@ -88,7 +88,7 @@ pub enum ProcessOutcome {
 
 /// A run of `rnacos recover inspect`.
 #[derive(Debug, Clone)]
-pub struct Inspection {
+pub struct InspectCommandResult {
     /// True if the command exited before the timeout.
     pub has_exited: bool,
     /// Output of the command.
@@ -114,9 +114,9 @@ impl fmt::Display for StartAttempt {
 }
 
 /// Returns a short summary of the node's behaviour, or the rule that it violated.
-pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, String> {
+pub fn check_case(case: &FaultCase, seen: &ObservedBehavior) -> Result<&'static str, String> {
     for start in &seen.starts {
-        check_start(start)?;
+        check_start_attempt(start)?;
     }
     if let Some(output) = seen.exited_peers.first() {
         return Err(format!("another node exited; output:{}", log_excerpt(output)));
@@ -130,7 +130,7 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
             seen.inspection.as_ref().map_or(Ok(()), check_inspection)?;
             Ok(outcome)
         }
-        Fault::Damage(..) => check_member(seen, last),
+        Fault::Damage(..) => check_member_recovered(seen, last),
         Fault::Unreadable(_) => check_transient_fault(EACCES.1, |_| false, seen, first, last),
         Fault::Stray(path) => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
@@ -142,13 +142,13 @@ pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, Strin
         }
         Fault::Failing(place, (_, text)) => {
             // A failed write can leave a partial batch, which the next start truncates from the WAL file.
-            let is_torn = |aside: &str| place.call.contains("write") && is_journal_tail(aside);
+            let is_torn = |aside: &str| place.call.contains("write") && is_quarantined_wal_tail(aside);
             check_transient_fault(text, is_torn, seen, first, last)
         }
     }
 }
 
-fn check_start(start: &StartAttempt) -> Result<(), String> {
+fn check_start_attempt(start: &StartAttempt) -> Result<(), String> {
     if let Some(at) = start.output.find("panicked at") {
         let lines: Vec<&str> = start.output[at..].lines().take(2).collect();
         return Err(format!("the node {}", lines.join(" ")));
@@ -173,7 +173,7 @@ fn check_start(start: &StartAttempt) -> Result<(), String> {
 fn check_transient_fault(
     cause: &str,
     may_be_aside: impl Fn(&str) -> bool,
-    seen: &Observation,
+    seen: &ObservedBehavior,
     first: &StartAttempt,
     next: &StartAttempt,
 ) -> Result<&'static str, String> {
@@ -197,7 +197,7 @@ fn check_transient_fault(
     }
 }
 
-fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
+fn check_member_recovered(seen: &ObservedBehavior, last: &StartAttempt) -> Result<&'static str, String> {
     if last.end != ProcessOutcome::Running || last.served != ServedData::Everything {
         return Err(format!(
             "the member has not recovered after {} starts: {last}",
@@ -217,7 +217,7 @@ fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str,
 fn check_single_node(
     damage: Corruption,
     path: &Path,
-    seen: &Observation,
+    seen: &ObservedBehavior,
     last: &StartAttempt,
 ) -> Result<&'static str, String> {
     let refuses = last.end != ProcessOutcome::Running;
@@ -270,7 +270,7 @@ fn check_single_node(
     }
 }
 
-fn check_inspection(inspection: &Inspection) -> Result<(), String> {
+fn check_inspection(inspection: &InspectCommandResult) -> Result<(), String> {
     let output = &inspection.output;
     let wrong = if !inspection.has_exited || output.contains("panicked at") {
         "panics or hangs".to_owned()

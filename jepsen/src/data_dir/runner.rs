@@ -11,11 +11,11 @@ use std::time::Duration;
 use loadtest::process::Program;
 use tokio::time::{Instant, sleep};
 
-use super::case::{self, Case, Fault};
-use super::checker::{self, Inspection, Observation, ProcessOutcome, ServedData, StartAttempt};
+use super::case::{self, FaultCase, Fault};
+use super::checker::{self, InspectCommandResult, ObservedBehavior, ProcessOutcome, ServedData, StartAttempt};
 use super::sample::{ExpectedResponse, SampleDataDirs};
 use crate::api::{Client, Outcome, Reply};
-use crate::image::{self, DataDirImage, FileContent, ignore_not_found, is_table};
+use crate::image::{self, DataDirImage, FileContent, ignore_not_found, is_sst_file};
 use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
@@ -66,7 +66,7 @@ impl CaseRunner {
 
     /// The sample data directory on which the cases run.
     #[must_use]
-    pub fn sample(&self) -> &SampleDataDirs {
+    pub fn sample_dirs(&self) -> &SampleDataDirs {
         &self.sample
     }
 
@@ -74,7 +74,7 @@ impl CaseRunner {
     pub async fn startup_syscall_faults(&mut self) -> anyhow::Result<Vec<Fault>> {
         self.set_up_case(&self.sample.image().clone())?;
         self.node.spec.wrapper =
-            strace::detached_wrapper(&["-e", "trace=%file,%desc"], &self.strace_log_path());
+            strace::detached_strace_command(&["-e", "trace=%file,%desc"], &self.strace_log_path());
         self.node.start()?;
         self.node.wait_until_writable(self.timeout * 4).await?;
         self.kill_all_nodes()?;
@@ -89,7 +89,7 @@ impl CaseRunner {
     }
 
     /// Restores the sample data directory, injects the fault, and observes the node.
-    pub async fn run_case(&mut self, case: &Case, seed: u64) -> anyhow::Result<Observation> {
+    pub async fn run_case(&mut self, case: &FaultCase, seed: u64) -> anyhow::Result<ObservedBehavior> {
         let mut image = self.sample.image().clone();
         let mut seen = match &case.fault {
             Fault::Damage(damage, path) => {
@@ -121,7 +121,7 @@ impl CaseRunner {
     }
 
     /// Starts the node once with the fault, and once without.
-    async fn run_transient_fault(&mut self, fault: &Fault) -> anyhow::Result<Observation> {
+    async fn run_transient_fault(&mut self, fault: &Fault) -> anyhow::Result<ObservedBehavior> {
         let serves =
             |start: &StartAttempt| matches!(start.served, ServedData::Configs(_) | ServedData::Everything);
         let mut forbidden = None;
@@ -161,32 +161,32 @@ impl CaseRunner {
             lost.push(path.clone());
         }
         let fault_happened = !matches!(fault, Fault::Failing(..))
-            || strace::was_injected(&fs::read_to_string(self.strace_log_path())?);
+            || strace::was_error_injected(&fs::read_to_string(self.strace_log_path())?);
         let second = self
             .start_and_observe(Vec::new(), |start| start.served == ServedData::Everything)
             .await?;
-        Ok(Observation {
+        Ok(ObservedBehavior {
             starts: vec![first, second],
             lost,
             fault_happened,
-            ..Observation::default()
+            ..ObservedBehavior::default()
         })
     }
 
     /// Restarts the node until it keeps running. A single node is then restarted once more, since it must continue to
     /// serve.
-    async fn run_corruption(&mut self, image: &DataDirImage, path: &Path) -> anyhow::Result<Observation> {
+    async fn run_corruption(&mut self, image: &DataDirImage, path: &Path) -> anyhow::Result<ObservedBehavior> {
         let is_lone = self.others.is_empty();
         let table = image
             .files
             .get(path)
-            .filter(|_| is_table(path) && !self.obsolete.iter().any(|old| old == path));
-        let mut seen = Observation {
+            .filter(|_| is_sst_file(path) && !self.obsolete.iter().any(|old| old == path));
+        let mut seen = ObservedBehavior {
             fault_happened: true,
-            ..Observation::default()
+            ..ObservedBehavior::default()
         };
         if is_lone {
-            seen.inspection = Some(self.inspect(image, path).await?);
+            seen.inspection = Some(self.run_recover_inspect(image, path).await?);
         }
         self.set_up_case(image)?;
         let file = self.data_dir().join(path);
@@ -237,7 +237,7 @@ impl CaseRunner {
     }
 
     /// Runs `rnacos recover inspect` on the corrupt directory.
-    async fn inspect(&self, image: &DataDirImage, path: &Path) -> anyhow::Result<Inspection> {
+    async fn run_recover_inspect(&self, image: &DataDirImage, path: &Path) -> anyhow::Result<InspectCommandResult> {
         image.write(self.data_dir())?;
         let spec = &self.node.spec;
         let program = Program {
@@ -255,10 +255,10 @@ impl CaseRunner {
         }
         let has_exited = child.exit_status()?.is_some();
         child.kill()?;
-        Ok(Inspection {
+        Ok(InspectCommandResult {
             has_exited,
             output: child.output(),
-            must_find: is_table(path) && !self.obsolete.iter().any(|old| old == path),
+            must_find: is_sst_file(path) && !self.obsolete.iter().any(|old| old == path),
             lost: self.lost_files(image)?,
         })
     }
@@ -276,7 +276,7 @@ impl CaseRunner {
         let mut client = self.node.client(self.timeout);
         let mut pause = POLL_INTERVAL;
         loop {
-            let served = self.probe(&mut client).await;
+            let served = self.probe_served_data(&mut client).await;
             let start = StartAttempt {
                 end: self
                     .node
@@ -300,7 +300,7 @@ impl CaseRunner {
     }
 
     /// Sends every recorded read request once, and publishes a config, to see what the node serves.
-    async fn probe(&mut self, client: &mut Client) -> ServedData {
+    async fn probe_served_data(&mut self, client: &mut Client) -> ServedData {
         // A member may lag until it reports that it is healthy.
         if !self.others.is_empty() {
             match client.call("GET", "/health").await {
@@ -331,7 +331,7 @@ impl CaseRunner {
         }
         let key = format!("written.{}", self.configs.len());
         match client.publish(&key, &key).await {
-            Outcome::Done(()) => self.configs.push(ExpectedResponse::config(&key, &key)),
+            Outcome::Done(()) => self.configs.push(ExpectedResponse::for_config(&key, &key)),
             failed => served = ServedData::Configs(format!("publish failed: {failed:?}")),
         }
         served

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::image::{self, DataDirImage, is_journal, is_table};
+use crate::image::{self, DataDirImage, is_wal_file, is_sst_file};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
@@ -82,10 +82,10 @@ pub struct ExpectedResponse {
 impl ExpectedResponse {
     /// Returns the request for a config, and the expected response with this content.
     #[must_use]
-    pub fn config(key: &str, content: &str) -> Self {
+    pub fn for_config(key: &str, content: &str) -> Self {
         let (status, body) = (200, content.to_owned());
         Self {
-            target: config_target(key),
+            target: config_request_path(key),
             reply: Reply { status, body },
         }
     }
@@ -115,23 +115,23 @@ impl SampleDataDirs {
         let mut cluster = Cluster::bootstrap(specs).await?;
         let mut client = Client::new(spec.address(), START_TIMEOUT);
         write_old_data(&mut client).await?;
-        wait_for_log_table(&spec.data).await?;
+        wait_for_log_flush(&spec.data).await?;
         // Each shutdown flushes another SST file of the state database.
         for round in ["second", "present"] {
             stop(&mut cluster).await?;
-            cluster.repair(START_TIMEOUT).await?;
+            cluster.restart_and_resume_all(START_TIMEOUT).await?;
             client = Client::new(spec.address(), START_TIMEOUT);
             for number in 0..CONFIG_COUNT {
-                publish(&mut client, &key(number), &format!("{round} text of {number}")).await?;
+                publish(&mut client, &data_id(number), &format!("{round} text of {number}")).await?;
             }
         }
         let is_cut = matches!(shape, SampleKind::LoneCut | SampleKind::MemberCut);
         if is_cut {
             write_until_compacted(&mut client, &spec.data).await?;
         }
-        publish(&mut client, &key(CONFIG_COUNT), "content of a config that will be deleted").await?;
-        let removed = client.remove(&key(CONFIG_COUNT)).await;
-        anyhow::ensure!(removed.is_done(), "failed to delete a config: {removed:?}");
+        publish(&mut client, &data_id(CONFIG_COUNT), "content of a config that will be deleted").await?;
+        let removed = client.remove(&data_id(CONFIG_COUNT)).await;
+        anyhow::ensure!(removed.is_success(), "failed to delete a config: {removed:?}");
         cluster.wait_until_converged(HEAL_TIMEOUT).await?;
         let (configs, records) = (
             record_config_responses(&mut client).await?,
@@ -176,18 +176,18 @@ impl fmt::Display for SampleDataDirs {
             f,
             "{} files; {} state SST files, {} log SST files and {} WAL files",
             self.image.files.len(),
-            count("state", is_table),
-            count("wal", is_table),
-            count("wal", is_journal)
+            count("state", is_sst_file),
+            count("wal", is_sst_file),
+            count("wal", is_wal_file)
         )
     }
 }
 
-fn key(number: usize) -> String {
+fn data_id(number: usize) -> String {
     format!("sample.{number}")
 }
 
-fn config_target(key: &str) -> String {
+fn config_request_path(key: &str) -> String {
     format!(
         "{CONFIGS_PATH}?{}",
         encode_form(&[("dataId", key), ("group", GROUP)])
@@ -213,7 +213,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
                 "{version} {HISTORY_TEXT} {number} {}",
                 "x".repeat(OLD_VERSION_BYTES)
             );
-            publish(client, &key(number), &text).await?;
+            publish(client, &data_id(number), &text).await?;
         }
     }
     let long_key = format!("sample.{}", "a".repeat(200));
@@ -224,10 +224,10 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
 }
 
 /// Waits for the log database to flush an SST file, which it does after ten seconds without writes.
-async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
+async fn wait_for_log_flush(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     // Keyspace 0 is the list of keyspaces, which always has tables.
-    let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
+    let has_entries = |path: &Path| is_sst_file(path) && !path.starts_with("keyspaces/0");
     while image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
             Instant::now() < deadline,
@@ -243,7 +243,7 @@ async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
 async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {
-        let last = client.metric("rnacos_raft_last_index").await;
+        let last = client.fetch_metric("rnacos_raft_last_index").await;
         let mark = std::fs::read(dir.join("mark"))?;
         let synced = |offset: usize| {
             let index = u64::from_le_bytes(*mark.get(offset..)?.first_chunk()?);
@@ -266,10 +266,10 @@ async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Resul
     for version in 0..MEGABYTES_MAX {
         publish(client, "large", &format!("{version}{filler}")).await?;
         is_cut = client
-            .metric("rnacos_raft_base_index")
+            .fetch_metric("rnacos_raft_base_index")
             .await
             .is_some_and(|base| base > 0.0);
-        if is_cut && image::count_files(dir, "wal", is_journal)? > 1 {
+        if is_cut && image::count_files(dir, "wal", is_wal_file)? > 1 {
             break;
         }
     }
@@ -308,14 +308,14 @@ async fn record_response(
 async fn record_config_responses(client: &mut Client) -> anyhow::Result<Vec<ExpectedResponse>> {
     let mut questions = Vec::new();
     for number in 0..CONFIG_COUNT {
-        questions.push(ExpectedResponse::config(
-            &key(number),
+        questions.push(ExpectedResponse::for_config(
+            &data_id(number),
             &format!("present text of {number}"),
         ));
     }
-    questions.push(record_response(client, config_target(&key(CONFIG_COUNT)), 404, "").await?);
+    questions.push(record_response(client, config_request_path(&data_id(CONFIG_COUNT)), 404, "").await?);
     if let Outcome::Done(Some(content)) = client.get("large", true).await {
-        questions.push(ExpectedResponse::config("large", &content));
+        questions.push(ExpectedResponse::for_config("large", &content));
     }
     Ok(questions)
 }
@@ -323,7 +323,7 @@ async fn record_config_responses(client: &mut Client) -> anyhow::Result<Vec<Expe
 async fn record_history_and_audit_responses(client: &mut Client) -> anyhow::Result<Vec<ExpectedResponse>> {
     let audit = "/nacos/v3/console/rnacos/audit/export?target=sample.".to_owned();
     let mut questions = vec![record_response(client, audit, 200, AUDIT_TEXT).await?];
-    for key in (0..=CONFIG_COUNT).map(key) {
+    for key in (0..=CONFIG_COUNT).map(data_id) {
         let history = format!(
             "/nacos/v1/cs/history?{}",
             encode_form(&[("dataId", &key), ("group", GROUP)])

@@ -12,8 +12,8 @@ use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{Item, to_write_outcome};
-use super::runner::{Target, Trial};
+use super::ledger::{TrackedItem, to_write_outcome};
+use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::Session;
 use super::testbed::Testbed;
 use crate::api::GROUP;
@@ -35,17 +35,17 @@ enum CommandKind {
 
 /// A CLI command to test against one node.
 #[derive(Clone, Copy, Debug)]
-struct Case {
+struct CliTestCase {
     command: CommandKind,
     node: usize,
 }
 
-impl Case {
-    fn all_for_node(node: usize) -> impl Iterator<Item = Case> {
+impl CliTestCase {
+    fn all_for_node(node: usize) -> impl Iterator<Item = CliTestCase> {
         use CommandKind::{Import, Promote, Push, Put, PutBack, Remove, Rollback, TakeOut};
         [Put, Push, Promote, Rollback, Import, Remove, TakeOut, PutBack]
             .into_iter()
-            .map(move |command| Case { command, node })
+            .map(move |command| CliTestCase { command, node })
     }
 
     fn name(self) -> String {
@@ -57,7 +57,7 @@ impl Case {
     }
 
     /// Sets the config or instance to its original value from before the fault, or to its changed value.
-    async fn set_item(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
+    async fn set_item(self, trial: &ConditionTest, admin: &Session, is_original: bool) -> anyhow::Result<()> {
         let content = match self.command {
             CommandKind::TakeOut => return self.set_instance_enabled(trial, admin, !is_original).await,
             CommandKind::PutBack => return self.set_instance_enabled(trial, admin, is_original).await,
@@ -69,7 +69,7 @@ impl Case {
 
     async fn set_instance_enabled(
         self,
-        trial: &Trial,
+        trial: &ConditionTest,
         admin: &Session,
         is_enabled: bool,
     ) -> anyhow::Result<()> {
@@ -79,15 +79,15 @@ impl Case {
             false => admin.run_cli(&["machine", "offline", &address, "--yes"]).await?,
         };
         trial.ledger.record(
-            Item::Service(self.name()),
+            TrackedItem::Service(self.name()),
             is_enabled.then_some(&address),
             to_write_outcome(output.require_success()),
         )
     }
 
     /// Initializes the config or instance, and writes the CLI command's input to the node's directory.
-    async fn prepare(self, trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
-        let (name, input) = (self.name(), bed.spec(self.node).directory.join(self.name()));
+    async fn prepare(self, trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+        let (name, input) = (self.name(), bed.node_spec(self.node).directory.join(self.name()));
         if matches!(self.command, CommandKind::TakeOut | CommandKind::PutBack) {
             admin.register(&name, &self.address(), false).await?;
         }
@@ -108,7 +108,7 @@ impl Case {
                 admin.request_ok("POST", CONFIGS_PATH, &config).await?;
             }
             CommandKind::Rollback => {
-                let history = admin.history(&name).await?;
+                let history = admin.config_history(&name).await?;
                 fs::write(
                     input,
                     history
@@ -131,7 +131,7 @@ impl Case {
         Ok(())
     }
 
-    async fn run(self, trial: &Trial, admin: &Session) -> anyhow::Result<()> {
+    async fn run(self, trial: &ConditionTest, admin: &Session) -> anyhow::Result<()> {
         let name = self.name();
         let output = match self.command {
             CommandKind::TakeOut | CommandKind::PutBack => return self.set_item(trial, admin, true).await,
@@ -157,55 +157,55 @@ impl Case {
         };
         let content = (self.command != CommandKind::Remove).then_some(OLD_CONTENT);
         trial.ledger.record(
-            Item::Config(name),
+            TrackedItem::Config(name),
             content,
             to_write_outcome(output?.require_success()),
         )
     }
 }
 
-pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn prepare(trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
     admin
         .run_cli(&["namespace", "add", SOURCE_NAMESPACE])
         .await?
         .require_success()?;
     try_join_all(
         bed.nodes()
-            .flat_map(Case::all_for_node)
+            .flat_map(CliTestCase::all_for_node)
             .map(|case| case.prepare(trial, bed, admin)),
     )
     .await
     .map(drop)
 }
 
-pub(super) async fn write_missed_changes(trial: &Trial, bed: &Testbed, admin: &Session) {
-    let change = |case: Case| {
-        trial.attempt(
+pub(super) async fn write_during_fault(trial: &ConditionTest, bed: &Testbed, admin: &Session) {
+    let change = |case: CliTestCase| {
+        trial.try_operation(
             "write through the healthy majority of nodes",
             trial.condition.accepts_writes_between_phases(),
             move || case.set_item(trial, admin, false),
         )
     };
-    join_all(bed.nodes().flat_map(Case::all_for_node).map(change)).await;
+    join_all(bed.nodes().flat_map(CliTestCase::all_for_node).map(change)).await;
 }
 
-pub(super) async fn check_commands(trial: &Trial, bed: &Testbed, target: &Target) {
-    let run = |case: Case| {
-        trial.attempt("command", target.is_writable, move || {
+pub(super) async fn check_commands(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
+    let run = |case: CliTestCase| {
+        trial.try_operation("command", target.is_writable, move || {
             case.run(trial, &target.admin)
         })
     };
     tokio::join!(
-        join_all(Case::all_for_node(target.node).map(run)),
-        check_rescue_commands(trial, bed, target)
+        join_all(CliTestCase::all_for_node(target.node).map(run)),
+        check_pull_and_backup(trial, bed, target)
     );
 }
 
 /// `config pull` and `backup` work without a leader. They warn if the data may be stale.
-async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
+async fn check_pull_and_backup(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
     let (admin, is_required) = (&target.admin, target.state != ReplicaState::Starting);
     let judge = |content: String, output: String| {
-        let (content, values) = (Some(content), trial.ledger.values(&Item::config(CHANGED_CONFIG)));
+        let (content, values) = (Some(content), trial.ledger.possible_values(&TrackedItem::config(CHANGED_CONFIG)));
         let has_warned = output.contains("stale") || output.contains("newer data");
         anyhow::ensure!(
             values.is_current(&content) || (has_warned && values.is_current_or_stale(&content)),
@@ -220,7 +220,7 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
             .await?
             .require_success()?;
         let file = bed
-            .spec(target.node)
+            .node_spec(target.node)
             .directory
             .join("pulled")
             .join(GROUP)
@@ -236,12 +236,12 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
         Ok((content.trim().to_owned(), output))
     };
     let (pulled, saved) = tokio::join!(
-        trial.attempt("config pull", is_required, pull),
-        trial.attempt("backup", is_required, backup)
+        trial.try_operation("config pull", is_required, pull),
+        trial.try_operation("backup", is_required, backup)
     );
     for (what, result) in [("config pull", pulled), ("backup", saved)] {
         if let Some((content, output)) = result {
-            trial.check(what, judge(content, output));
+            trial.record_check(what, judge(content, output));
         }
     }
 }

@@ -14,7 +14,7 @@ const YEAR_SECONDS: i64 = 365 * 86_400;
 
 /// A type of partial cluster failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Condition {
+pub enum DegradedCondition {
     /// A follower's free disk space is below the reserve.
     FollowerLow,
     /// The leader's free disk space is below the reserve.
@@ -64,13 +64,13 @@ impl ReplicaState {
     }
 }
 
-impl fmt::Display for Condition {
+impl fmt::Display for DegradedCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
 
-impl Condition {
+impl DegradedCondition {
     pub(super) fn node_count(self) -> usize {
         match self {
             Self::SingleAhead | Self::SingleBehind => 1,
@@ -109,18 +109,18 @@ impl Condition {
         }
     }
 
-    /// Whether the other nodes accept writes between [`Condition::begin`] and [`Condition::complete`].
+    /// Whether the other nodes accept writes between [`DegradedCondition::inject_first_phase`] and [`DegradedCondition::inject_second_phase`].
     pub(super) fn accepts_writes_between_phases(self) -> bool {
         !matches!(self, Self::AllLow | Self::NoMajority)
     }
 
-    /// Whether up-to-date nodes accept writes after [`Condition::complete`].
-    pub(super) fn is_writable(self) -> bool {
+    /// Whether up-to-date nodes accept writes after [`DegradedCondition::inject_second_phase`].
+    pub(super) fn allows_writes(self) -> bool {
         self.accepts_writes_between_phases() && self != Self::TwoDamaged
     }
 
     /// Whether `cluster status` must report a problem.
-    pub(super) fn needs_attention(self) -> bool {
+    pub(super) fn expects_status_warning(self) -> bool {
         self.node_count() > 1 && self != Self::OldCopy
     }
 
@@ -140,7 +140,7 @@ impl Condition {
     }
 
     /// Injects the first part of the fault, before the writes that the affected node will miss.
-    pub(super) async fn begin(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    pub(super) async fn inject_first_phase(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
@@ -171,7 +171,7 @@ impl Condition {
     }
 
     /// Injects the rest of the fault, after the writes that the affected node misses.
-    pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    pub(super) async fn inject_second_phase(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::TwoDamaged => repair::corrupt_other_nodes(bed).await?,
@@ -187,7 +187,7 @@ impl Condition {
     }
 
     /// Heals the injected fault. Only the case of two corrupt members needs additional repair.
-    pub(super) async fn end(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    pub(super) async fn heal(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,
             _ => bed.heal(),

@@ -8,8 +8,8 @@ use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 use super::condition::ReplicaState;
-use super::ledger::{Item, to_write_outcome};
-use super::runner::{Target, Trial};
+use super::ledger::{TrackedItem, to_write_outcome};
+use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::Session;
 use super::testbed::DNS_PORT;
 
@@ -18,13 +18,13 @@ const EARLY_SERVICE: &str = "early";
 const LATE_SERVICE: &str = "late";
 const ADDRESS: &str = "198.51.100.250";
 
-pub(super) async fn prepare(trial: &Trial, admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn register_initial_instance(trial: &ConditionTest, admin: &Session) -> anyhow::Result<()> {
     register(trial, admin, EARLY_SERVICE).await
 }
 
-pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
+pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
     trial
-        .attempt(
+        .try_operation(
             "persistent instance",
             trial.condition.accepts_writes_between_phases(),
             || register(trial, admin, LATE_SERVICE),
@@ -32,11 +32,11 @@ pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
         .await;
 }
 
-pub(super) async fn check_dns(trial: &Trial, target: &Target) {
+pub(super) async fn check_dns(trial: &ConditionTest, target: &NodeUnderTest) {
     for service in [EARLY_SERVICE, LATE_SERVICE] {
         let may_be_missing = trial
             .ledger
-            .values(&Item::Service(service.to_owned()))
+            .possible_values(&TrackedItem::Service(service.to_owned()))
             .is_current(&None);
         let look_up = async || {
             let code = match query(target, service).await {
@@ -57,18 +57,18 @@ pub(super) async fn check_dns(trial: &Trial, target: &Target) {
             );
             Ok(())
         };
-        trial.check("DNS", look_up().await);
+        trial.record_check("DNS", look_up().await);
     }
 }
 
-async fn register(trial: &Trial, admin: &Session, service: &str) -> anyhow::Result<()> {
+async fn register(trial: &ConditionTest, admin: &Session, service: &str) -> anyhow::Result<()> {
     let outcome = to_write_outcome(admin.register(service, ADDRESS, false).await);
     trial
         .ledger
-        .record(Item::Service(service.to_owned()), Some(ADDRESS), outcome)
+        .record(TrackedItem::Service(service.to_owned()), Some(ADDRESS), outcome)
 }
 
-async fn query(target: &Target, service: &str) -> anyhow::Result<ResponseCode> {
+async fn query(target: &NodeUnderTest, service: &str) -> anyhow::Result<ResponseCode> {
     let mut message = Message::new(1, MessageType::Query, OpCode::Query);
     message.add_query(Query::query(
         Name::from_ascii(format!("{service}.nacos."))?,

@@ -4,8 +4,8 @@ use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
-use super::ledger::Item;
-use super::runner::{Target, Trial};
+use super::ledger::TrackedItem;
+use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
@@ -22,7 +22,7 @@ pub(super) const NEW_CONTENT: &str = "new";
 /// Size of a large write. A node that is low on disk space still accepts smaller log entries.
 const LARGE_BYTES: usize = 80_000;
 
-pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn publish_initial_configs(trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
     for node in bed.nodes() {
         trial
             .ledger
@@ -33,7 +33,7 @@ pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> an
 }
 
 /// Writes configs during the fault, so that the degraded node misses them.
-pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
+pub(super) async fn write_during_fault(trial: &ConditionTest, admin: &Session) {
     let mut rng = loadtest::content::SeededRng::new(1);
     let large: String = (0..LARGE_BYTES / 8)
         .map(|_| format!("{:016x}", rng.next_u64()))
@@ -45,7 +45,7 @@ pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
     ] {
         let publish = || trial.ledger.write(admin, key, Some(content));
         trial
-            .attempt(
+            .try_operation(
                 "publish through the healthy majority of nodes",
                 trial.condition.accepts_writes_between_phases(),
                 publish,
@@ -54,19 +54,19 @@ pub(super) async fn write_missed_changes(trial: &Trial, admin: &Session) {
     }
 }
 
-pub(super) async fn check_http(trial: &Trial, target: &Target) {
+pub(super) async fn check_http(trial: &ConditionTest, target: &NodeUnderTest) {
     let (node, admin) = (target.node, &target.admin);
     for key in [CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG] {
         match target.state {
-            ReplicaState::Current => drop(trial.attempt("read", true, || read(trial, target, key)).await),
-            _ => drop(trial.check("read", read(trial, target, key).await)),
+            ReplicaState::Current => drop(trial.try_operation("read", true, || check_read(trial, target, key)).await),
+            _ => drop(trial.record_check("read", check_read(trial, target, key).await)),
         }
     }
-    trial.check("long poll", listen(trial, target).await);
+    trial.record_check("long poll", check_long_poll(trial, target).await);
     let write = async |key: String, content| {
         let write = || trial.ledger.write(admin, &key, content);
-        let is_written = trial.attempt("write", target.is_writable, write).await.is_some();
-        trial.check("write", check_stale_node_rejects_write(target, is_written));
+        let is_written = trial.try_operation("write", target.is_writable, write).await.is_some();
+        trial.record_check("write", check_stale_node_rejects_write(target, is_written));
     };
     let register = async || {
         let (service, ip) = (format!("ephemeral-{node}"), "198.51.100.200");
@@ -81,7 +81,7 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
     tokio::join!(
         write(format!("publish-{node}"), Some(NEW_CONTENT)),
         write(format!("delete-{node}"), None),
-        trial.attempt(
+        trial.try_operation(
             "ephemeral instance",
             target.state != ReplicaState::Starting,
             register
@@ -89,7 +89,7 @@ pub(super) async fn check_http(trial: &Trial, target: &Target) {
     );
 }
 
-fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::Result<()> {
+fn check_stale_node_rejects_write(target: &NodeUnderTest, is_written: bool) -> anyhow::Result<()> {
     anyhow::ensure!(
         !is_written || target.state == ReplicaState::Current,
         "the write was acknowledged by a node in state {}",
@@ -99,10 +99,10 @@ fn check_stale_node_rejects_write(target: &Target, is_written: bool) -> anyhow::
 }
 
 /// Reads a config, and checks that the response is valid for the state of the node.
-async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
+async fn check_read(trial: &ConditionTest, target: &NodeUnderTest, key: &str) -> anyhow::Result<()> {
     let (response, values) = (
         target.admin.read(key).await,
-        trial.ledger.values(&Item::config(key)),
+        trial.ledger.possible_values(&TrackedItem::config(key)),
     );
     let is_allowed = match (target.state, &response) {
         (ReplicaState::Current, Ok(value)) => values.is_current(value),
@@ -123,7 +123,7 @@ async fn read(trial: &Trial, target: &Target, key: &str) -> anyhow::Result<()> {
 }
 
 /// Sends a long poll with the old content. "No change" also counts as a stale response.
-async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
+async fn check_long_poll(trial: &ConditionTest, target: &NodeUnderTest) -> anyhow::Result<()> {
     let listening = format!("{CHANGED_CONFIG}\u{2}{GROUP}\u{2}{}\u{1}", md5_hex(OLD_CONTENT));
     let headers =
         format!("{FORM_CONTENT_TYPE}Long-Pulling-Timeout: 1000\r\nLong-Pulling-Timeout-No-Hangup: true\r\n");
@@ -134,7 +134,7 @@ async fn listen(trial: &Trial, target: &Target) -> anyhow::Result<()> {
     let response = target.admin.send("POST", &path, &headers, &form).await;
     let is_old_current = trial
         .ledger
-        .values(&Item::config(CHANGED_CONFIG))
+        .possible_values(&TrackedItem::config(CHANGED_CONFIG))
         .is_current(&Some(OLD_CONTENT.to_owned()));
     let is_allowed = match (&response, target.state) {
         (Outcome::Done(Reply { status: 200, body }), ReplicaState::Current) => {

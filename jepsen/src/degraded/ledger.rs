@@ -8,22 +8,22 @@ use crate::api::Outcome;
 
 /// A config or service whose value the test tracks.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Item {
+pub(super) enum TrackedItem {
     /// A config, with its content as the value.
     Config(String),
     /// A service with one persistent instance. The value is its address, or `None` while it is disabled.
     Service(String),
 }
 
-impl Item {
-    pub(super) fn config(key: &str) -> Item {
-        Item::Config(key.to_owned())
+impl TrackedItem {
+    pub(super) fn config(key: &str) -> TrackedItem {
+        TrackedItem::Config(key.to_owned())
     }
 
     pub(super) async fn read(&self, session: &Session) -> anyhow::Result<Option<String>> {
         match self {
-            Item::Config(key) => session.read(key).await,
-            Item::Service(name) => Ok(session.instances(name).await?.pop()),
+            TrackedItem::Config(key) => session.read(key).await,
+            TrackedItem::Service(name) => Ok(session.instances(name).await?.pop()),
         }
     }
 }
@@ -48,11 +48,11 @@ impl PossibleValues {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Ledger(Mutex<BTreeMap<Item, PossibleValues>>);
+pub(super) struct WriteTracker(Mutex<BTreeMap<TrackedItem, PossibleValues>>);
 
-impl Ledger {
+impl WriteTracker {
     /// Records the outcome of a write. Returns an error unless it was acknowledged.
-    pub(super) fn record(&self, item: Item, value: Option<&str>, outcome: Outcome<()>) -> anyhow::Result<()> {
+    pub(super) fn record(&self, item: TrackedItem, value: Option<&str>, outcome: Outcome<()>) -> anyhow::Result<()> {
         let mut items = self.items();
         let (values, value) = (items.entry(item.clone()).or_default(), value.map(str::to_owned));
         match outcome {
@@ -76,10 +76,10 @@ impl Ledger {
         key: &str,
         content: Option<&str>,
     ) -> anyhow::Result<()> {
-        self.record(Item::config(key), content, session.write(key, content).await)
+        self.record(TrackedItem::config(key), content, session.write(key, content).await)
     }
 
-    pub(super) fn values(&self, item: &Item) -> PossibleValues {
+    pub(super) fn possible_values(&self, item: &TrackedItem) -> PossibleValues {
         self.items().get(item).cloned().unwrap_or_default()
     }
 
@@ -97,7 +97,7 @@ impl Ledger {
         Ok(())
     }
 
-    fn items(&self) -> MutexGuard<'_, BTreeMap<Item, PossibleValues>> {
+    fn items(&self) -> MutexGuard<'_, BTreeMap<TrackedItem, PossibleValues>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -116,7 +116,7 @@ mod tests {
 
     #[test]
     fn only_acknowledged_and_uncertain_values_are_current() {
-        let (ledger, item) = (Ledger::default(), Item::config("a"));
+        let (ledger, item) = (WriteTracker::default(), TrackedItem::config("a"));
         ledger
             .record(item.clone(), Some("old"), Outcome::Done(()))
             .unwrap();
@@ -129,7 +129,7 @@ mod tests {
         ledger
             .record(item.clone(), Some("unknown"), Outcome::Unknown(String::new()))
             .unwrap_err();
-        let values = ledger.values(&item);
+        let values = ledger.possible_values(&item);
         let judged = [None, Some("old"), Some("new"), Some("refused"), Some("unknown")].map(|value| {
             let value = value.map(str::to_owned);
             (values.is_current(&value), values.is_current_or_stale(&value))

@@ -2,26 +2,26 @@
 
 use std::time::Duration;
 
-use super::Condition;
+use super::DegradedCondition;
 use super::condition::ReplicaState;
-use super::runner::{Target, Trial};
+use super::runner::{NodeUnderTest, ConditionTest};
 use super::testbed::Testbed;
 use crate::api::Client;
 use crate::node::NodeSpec;
 
-pub(super) async fn check_state(spec: &NodeSpec, state: ReplicaState) -> anyhow::Result<()> {
+pub(super) async fn check_replica_state(spec: &NodeSpec, state: ReplicaState) -> anyhow::Result<()> {
     let name = format!("rnacos_replica_state{{state=\"{}\"}}", state.label());
     let value = Client::new(spec.address(), Duration::from_secs(5))
-        .metric(&name)
+        .fetch_metric(&name)
         .await;
     anyhow::ensure!(value == Some(1.0), "node {} is not {}", spec.id, state.label());
     Ok(())
 }
 
-pub(super) async fn check_probes(trial: &Trial, target: &Target) {
+pub(super) async fn check_health_probes(trial: &ConditionTest, target: &NodeUnderTest) {
     let admin = &target.admin;
     let is_ready = matches!(target.state, ReplicaState::Current | ReplicaState::Isolated);
-    let is_healthy = target.state == ReplicaState::Current && trial.condition != Condition::AllLow;
+    let is_healthy = target.state == ReplicaState::Current && trial.condition != DegradedCondition::AllLow;
     let route = async |path| admin.request_ok("GET", path, &[("probe", "pod")]).await;
     let command = async |arguments| admin.run_cli(arguments).await?.require_success();
     let responses = [
@@ -53,12 +53,12 @@ pub(super) async fn check_probes(trial: &Trial, target: &Target) {
                 target.state.label()
             )),
         };
-        trial.check(probe, verdict);
+        trial.record_check(probe, verdict);
     }
 }
 
-pub(super) async fn check_status(trial: &Trial, bed: &Testbed) {
-    let expected = if trial.condition.needs_attention() { 4 } else { 0 };
+pub(super) async fn check_cluster_status(trial: &ConditionTest, bed: &Testbed) {
+    let expected = if trial.condition.expects_status_warning() { 4 } else { 0 };
     let status = async || {
         let output = bed
             .run_admin_command((bed.affected + 1) % bed.nodes().len(), &["cluster", "status"])
@@ -69,5 +69,5 @@ pub(super) async fn check_status(trial: &Trial, bed: &Testbed) {
         );
         Ok(())
     };
-    trial.attempt("cluster status", true, status).await;
+    trial.try_operation("cluster status", true, status).await;
 }

@@ -12,7 +12,7 @@ use super::testbed::Testbed;
 /// Prefix of a config's content, used to locate the config in a table file.
 const CONTENT_MARKER: &str = "DAMAGE-HERE";
 
-pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn publish_marker_config(admin: &Session) -> anyhow::Result<()> {
     let mut rng = SeededRng::new(1);
     let mut random = |words| {
         (0..words)
@@ -25,7 +25,7 @@ pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
         .collect();
     for (key, content) in others.into_iter().chain([marker]) {
         let written = admin.write(&key, Some(&content)).await;
-        anyhow::ensure!(written.is_done(), "{written:?}");
+        anyhow::ensure!(written.is_success(), "{written:?}");
     }
     Ok(())
 }
@@ -76,7 +76,7 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     bed.run_admin_command(intact, &["recover", "force-single", "--with-log", log, "--yes"])
         .await?
         .require_success()?;
-    let address = bed.spec(intact).advertised.clone();
+    let address = bed.node_spec(intact).advertised.clone();
     for node in bed.nodes().filter(|node| *node != intact) {
         fs::rename(bed.data_dir(node), bed.data_dir(node).with_extension("damaged"))?;
         bed.cluster.nodes[node].spec.join = Some(address.clone());

@@ -5,8 +5,8 @@ use futures_util::future::join_all;
 use loadtest::content::SeededRng;
 
 use super::http::NEW_CONTENT;
-use super::ledger::Item;
-use super::runner::Trial;
+use super::ledger::TrackedItem;
+use super::runner::ConditionTest;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
 use crate::api::Outcome;
@@ -31,20 +31,20 @@ const GRANTS: [(&str, &[(&str, &str)]); 3] = [
 const TOKEN: [(&str, &str); 2] = [("name", "pipeline"), ("role", ROLE)];
 
 #[derive(Debug)]
-pub(super) struct Revocation {
+pub(super) struct RevocationCheck {
     /// Index in [`GRANTS`] of the grant to revoke.
     grant: usize,
     login_token: String,
     api_token: String,
 }
 
-impl Revocation {
-    pub(super) async fn prepare(admin: &Session, rng: &mut SeededRng) -> anyhow::Result<Revocation> {
+impl RevocationCheck {
+    pub(super) async fn prepare(admin: &Session, rng: &mut SeededRng) -> anyhow::Result<RevocationCheck> {
         for (path, parameters) in GRANTS {
             admin.request_ok("POST", path, parameters).await?;
         }
         let created = admin.request_json("POST", TOKENS_PATH, &TOKEN).await?;
-        let revocation = Revocation {
+        let revocation = RevocationCheck {
             grant: rng.next_below(GRANTS.len()),
             login_token: Session::login(&admin.spec, USER).await?.token,
             api_token: created["data"]["token"]
@@ -59,7 +59,7 @@ impl Revocation {
             };
             let written = session.write("permitted", Some(NEW_CONTENT)).await;
             anyhow::ensure!(
-                written.is_done(),
+                written.is_success(),
                 "write before the revocation failed: {written:?}"
             );
         }
@@ -67,11 +67,11 @@ impl Revocation {
     }
 
     /// Revokes the user's access and the API token. Returns whether both changes were acknowledged.
-    pub(super) async fn revoke(&self, trial: &Trial, admin: &Session) -> bool {
+    pub(super) async fn revoke(&self, trial: &ConditionTest, admin: &Session) -> bool {
         for (path, parameters) in [(TOKENS_PATH, &TOKEN[..]), GRANTS[self.grant]] {
             let delete = || admin.request_ok("DELETE", path, parameters);
             if trial
-                .attempt(
+                .try_operation(
                     "revocation",
                     trial.condition.accepts_writes_between_phases(),
                     delete,
@@ -85,19 +85,19 @@ impl Revocation {
         true
     }
 
-    pub(super) async fn write_through_all_nodes(&self, trial: &Trial, bed: &Testbed) {
+    pub(super) async fn write_through_all_nodes(&self, trial: &ConditionTest, bed: &Testbed) {
         let write = async |node: usize, credential: &str| {
             let token = match credential {
                 "login-token" => self.login_token.clone(),
                 "api-token" => self.api_token.clone(),
-                _ => Session::login(bed.spec(node), USER)
+                _ => Session::login(bed.node_spec(node), USER)
                     .await
                     .map(|session| session.token)
                     .unwrap_or_default(),
             };
             let (session, key) = (
                 Session {
-                    spec: bed.spec(node).clone(),
+                    spec: bed.node_spec(node).clone(),
                     token,
                 },
                 format!("revoked-{credential}-{node}"),
@@ -105,7 +105,7 @@ impl Revocation {
             check_forbidden_write(
                 trial,
                 &key,
-                session.write(&key, Some(NEW_CONTENT)).await.is_done(),
+                session.write(&key, Some(NEW_CONTENT)).await.is_success(),
             );
         };
         let attempts = bed.nodes().flat_map(|node| {
@@ -116,9 +116,9 @@ impl Revocation {
 }
 
 /// Checks a write by a revoked user. Regardless of the response, the config must not exist at the end.
-pub(super) fn check_forbidden_write(trial: &Trial, key: &str, is_acknowledged: bool) {
+pub(super) fn check_forbidden_write(trial: &ConditionTest, key: &str, is_acknowledged: bool) {
     drop(trial.ledger.record(
-        Item::config(key),
+        TrackedItem::config(key),
         Some(NEW_CONTENT),
         Outcome::Refused("revoked".to_owned()),
     ));
@@ -126,5 +126,5 @@ pub(super) fn check_forbidden_write(trial: &Trial, key: &str, is_acknowledged: b
         true => Err(anyhow::anyhow!("{key} was acknowledged")),
         false => Ok(()),
     };
-    trial.check("write with revoked credentials", verdict);
+    trial.record_check("write with revoked credentials", verdict);
 }

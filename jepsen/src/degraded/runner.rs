@@ -10,13 +10,13 @@ use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::ReplicaState;
-use super::ledger::Ledger;
-use super::revocation::Revocation;
+use super::ledger::WriteTracker;
+use super::revocation::RevocationCheck;
 use super::schedules::ScheduledJobs;
 use super::sdks::Applications;
 use super::session::{ADMIN, Session, retry};
-use super::testbed::{Template, Testbed};
-use super::{Condition, Plan, commands, dns, http, probes};
+use super::testbed::{InitialData, Testbed};
+use super::{DegradedCondition, DegradedPlan, commands, dns, http, probes};
 
 /// Time within which an operation must succeed on a node where it should be available.
 pub(super) const AVAILABILITY_TIMEOUT: Duration = Duration::from_secs(30);
@@ -25,7 +25,7 @@ const RECOVERY_TIMEOUT: Duration = Duration::from_secs(90);
 
 /// The result of testing one degraded condition.
 #[derive(Debug)]
-pub(super) struct TrialResult {
+pub(super) struct ConditionTestResult {
     pub(super) checks: usize,
     pub(super) violations: Vec<String>,
     pub(super) recovery: Duration,
@@ -33,16 +33,16 @@ pub(super) struct TrialResult {
 
 /// State shared by all checks of one degraded condition.
 #[derive(Debug)]
-pub(super) struct Trial {
-    pub(super) condition: Condition,
-    pub(super) ledger: Ledger,
+pub(super) struct ConditionTest {
+    pub(super) condition: DegradedCondition,
+    pub(super) ledger: WriteTracker,
     checks: AtomicUsize,
     violations: Mutex<Vec<String>>,
 }
 
 /// A node that is tested while the degraded condition is active.
 #[derive(Debug)]
-pub(super) struct Target {
+pub(super) struct NodeUnderTest {
     pub(super) node: usize,
     pub(super) state: ReplicaState,
     /// Whether writes must succeed.
@@ -50,9 +50,9 @@ pub(super) struct Target {
     pub(super) admin: Session,
 }
 
-impl Trial {
+impl ConditionTest {
     /// Counts a check, and records its error as a violation.
-    pub(super) fn check<T>(&self, what: &str, result: anyhow::Result<T>) -> Option<T> {
+    pub(super) fn record_check<T>(&self, what: &str, result: anyhow::Result<T>) -> Option<T> {
         self.checks.fetch_add(1, Ordering::Relaxed);
         let mut violations = self.violations.lock().unwrap_or_else(PoisonError::into_inner);
         result
@@ -62,52 +62,52 @@ impl Trial {
 
     /// Runs an operation. If `is_required`, it must succeed within the timeout; otherwise it is tried once and may
     /// fail.
-    pub(super) async fn attempt<T, F: Future<Output = anyhow::Result<T>>>(
+    pub(super) async fn try_operation<T, F: Future<Output = anyhow::Result<T>>>(
         &self,
         what: &str,
         is_required: bool,
         operation: impl Fn() -> F,
     ) -> Option<T> {
         match is_required {
-            true => self.check(what, retry(AVAILABILITY_TIMEOUT, operation).await),
+            true => self.record_check(what, retry(AVAILABILITY_TIMEOUT, operation).await),
             false => operation().await.ok(),
         }
     }
 }
 
 pub(super) async fn run(
-    template: &Template,
+    template: &InitialData,
     directory: &Path,
-    plan: &Plan,
-    condition: Condition,
+    plan: &DegradedPlan,
+    condition: DegradedCondition,
     mut rng: SeededRng,
-) -> anyhow::Result<TrialResult> {
+) -> anyhow::Result<ConditionTestResult> {
     let mut bed = Testbed::start(template, directory, plan, condition, &mut rng).await?;
-    let trial = Trial {
+    let trial = ConditionTest {
         condition,
-        ledger: Ledger::default(),
+        ledger: WriteTracker::default(),
         checks: AtomicUsize::new(0),
         violations: Mutex::default(),
     };
     // Write through a node that the fault does not affect, if there is one.
-    let writer = bed.spec((bed.affected + 1) % condition.node_count()).clone();
+    let writer = bed.node_spec((bed.affected + 1) % condition.node_count()).clone();
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
-    http::prepare(&trial, &bed, &admin).await?;
+    http::publish_initial_configs(&trial, &bed, &admin).await?;
     commands::prepare(&trial, &bed, &admin).await?;
-    dns::prepare(&trial, &admin).await?;
-    let revocation = Revocation::prepare(&admin, &mut rng).await?;
+    dns::register_initial_instance(&trial, &admin).await?;
+    let revocation = RevocationCheck::prepare(&admin, &mut rng).await?;
     let applications = Box::pin(Applications::start(&trial, &bed, &admin, plan)).await?;
     let schedules = ScheduledJobs::prepare(template, &bed, &admin).await?;
 
-    condition.begin(&mut bed).await?;
+    condition.inject_first_phase(&mut bed).await?;
     let admin = retry(AVAILABILITY_TIMEOUT, || Session::login(&writer, ADMIN)).await?;
-    http::write_missed_changes(&trial, &admin).await;
+    http::write_during_fault(&trial, &admin).await;
     tokio::join!(
-        commands::write_missed_changes(&trial, &bed, &admin),
-        dns::write_missed_changes(&trial, &admin)
+        commands::write_during_fault(&trial, &bed, &admin),
+        dns::write_during_fault(&trial, &admin)
     );
     let is_revoked = revocation.revoke(&trial, &admin).await;
-    condition.complete(&mut bed).await?;
+    condition.inject_second_phase(&mut bed).await?;
     // Write immediately, before any node can detect that it is stale.
     if is_revoked {
         tokio::join!(
@@ -117,7 +117,7 @@ pub(super) async fn run(
     }
     let targets = join_all(
         bed.nodes()
-            .map(|node| wait_for_target(&trial, &bed, node, &admin)),
+            .map(|node| wait_for_expected_state(&trial, &bed, node, &admin)),
     )
     .await;
     join_all(
@@ -127,20 +127,20 @@ pub(super) async fn run(
     )
     .await;
     tokio::join!(
-        probes::check_status(&trial, &bed),
+        probes::check_cluster_status(&trial, &bed),
         applications.check_failover(&trial, &targets)
     );
 
-    let repaired = condition.end(&mut bed).await;
+    let repaired = condition.heal(&mut bed).await;
     let ended = Instant::now();
-    if trial.check("ending the condition", repaired).is_some() {
+    if trial.record_check("ending the condition", repaired).is_some() {
         let recovered = retry(RECOVERY_TIMEOUT, || {
-            Box::pin(verify(&trial, &bed, &applications, &schedules))
+            Box::pin(verify_recovery(&trial, &bed, &applications, &schedules))
         })
         .await;
-        trial.check("recovery within 90 s", recovered);
+        trial.record_check("recovery within 90 s", recovered);
     }
-    Ok(TrialResult {
+    Ok(ConditionTestResult {
         checks: trial.checks.into_inner(),
         violations: trial
             .violations
@@ -151,23 +151,23 @@ pub(super) async fn run(
 }
 
 /// Waits until a node reaches its expected state, and logs in to it.
-async fn wait_for_target(trial: &Trial, bed: &Testbed, node: usize, admin: &Session) -> Target {
+async fn wait_for_expected_state(trial: &ConditionTest, bed: &Testbed, node: usize, admin: &Session) -> NodeUnderTest {
     let (spec, state) = (
-        bed.spec(node),
+        bed.node_spec(node),
         trial.condition.expected_state(node == bed.affected),
     );
     trial
-        .attempt("the replica state", true, || probes::check_state(spec, state))
+        .try_operation("the replica state", true, || probes::check_replica_state(spec, state))
         .await;
     let session = trial
-        .attempt("login", state != ReplicaState::Starting, || {
+        .try_operation("login", state != ReplicaState::Starting, || {
             Session::login(spec, ADMIN)
         })
         .await;
-    Target {
+    NodeUnderTest {
         node,
         state,
-        is_writable: state == ReplicaState::Current && trial.condition.is_writable(),
+        is_writable: state == ReplicaState::Current && trial.condition.allows_writes(),
         admin: session.unwrap_or_else(|| Session {
             spec: spec.clone(),
             token: admin.token.clone(),
@@ -175,9 +175,9 @@ async fn wait_for_target(trial: &Trial, bed: &Testbed, node: usize, admin: &Sess
     }
 }
 
-async fn run_all_checks(trial: &Trial, bed: &Testbed, target: &Target, applications: &Applications) {
+async fn run_all_checks(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest, applications: &Applications) {
     tokio::join!(
-        Box::pin(probes::check_probes(trial, target)),
+        Box::pin(probes::check_health_probes(trial, target)),
         Box::pin(http::check_http(trial, target)),
         Box::pin(dns::check_dns(trial, target)),
         Box::pin(commands::check_commands(trial, bed, target)),
@@ -186,16 +186,16 @@ async fn run_all_checks(trial: &Trial, bed: &Testbed, target: &Target, applicati
 }
 
 /// Checks that every node and client has recovered and has the correct data.
-async fn verify(
-    trial: &Trial,
+async fn verify_recovery(
+    trial: &ConditionTest,
     bed: &Testbed,
     applications: &Applications,
     schedules: &ScheduledJobs,
 ) -> anyhow::Result<()> {
     bed.check_healthy().await?;
-    let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.spec(node), ADMIN))).await?;
+    let admins = try_join_all(bed.nodes().map(|node| Session::login(bed.node_spec(node), ADMIN))).await?;
     for admin in &admins {
-        probes::check_state(&admin.spec, ReplicaState::Current).await?;
+        probes::check_replica_state(&admin.spec, ReplicaState::Current).await?;
         trial
             .ledger
             .write(

@@ -11,7 +11,7 @@ use serde_json::json;
 use super::http::{NEW_CONTENT, OLD_CONTENT};
 use super::runner::AVAILABILITY_TIMEOUT;
 use super::session::{Session, retry};
-use super::testbed::{Template, Testbed};
+use super::testbed::{InitialData, Testbed};
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// Configs with a scheduled release: one is due during the fault, the other after the test.
@@ -29,7 +29,7 @@ pub(super) struct ScheduledJobs {
 
 impl ScheduledJobs {
     pub(super) async fn prepare(
-        template: &Template,
+        template: &InitialData,
         bed: &Testbed,
         admin: &Session,
     ) -> anyhow::Result<ScheduledJobs> {
@@ -42,13 +42,13 @@ impl ScheduledJobs {
                 admin
                     .write(AUDITED_CONFIG, Some(&version.to_string()))
                     .await
-                    .is_done(),
+                    .is_success(),
                 "publish failed"
             );
         }
         for (key, after) in [FUTURE_RELEASE, DUE_RELEASE] {
             anyhow::ensure!(
-                admin.write(key, Some(OLD_CONTENT)).await.is_done(),
+                admin.write(key, Some(OLD_CONTENT)).await.is_success(),
                 "publish failed"
             );
             let at_ms = u64::try_from(
@@ -81,7 +81,7 @@ impl ScheduledJobs {
             (FUTURE_RELEASE.0, 1),
             (AUDITED_CONFIG, VERSIONS),
         ] {
-            let rows = admin.history(key).await?.len();
+            let rows = admin.config_history(key).await?.len();
             anyhow::ensure!(
                 rows == expected,
                 "{key} has {rows} history rows on node {}, expected {expected}",

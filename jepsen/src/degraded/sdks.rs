@@ -8,11 +8,11 @@ use serde_json::{Value, json};
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{Item, to_write_outcome};
-use super::runner::{AVAILABILITY_TIMEOUT, Target, Trial};
+use super::ledger::{TrackedItem, to_write_outcome};
+use super::runner::{AVAILABILITY_TIMEOUT, NodeUnderTest, ConditionTest};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
-use super::{Plan, revocation};
+use super::{DegradedPlan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, SdkProcess};
 
@@ -31,10 +31,10 @@ pub(super) struct Applications {
 
 impl Applications {
     pub(super) async fn start(
-        trial: &Trial,
+        trial: &ConditionTest,
         bed: &Testbed,
         admin: &Session,
-        plan: &Plan,
+        plan: &DegradedPlan,
     ) -> anyhow::Result<Applications> {
         let names = SDKS
             .into_iter()
@@ -73,7 +73,7 @@ impl Applications {
         Ok(applications)
     }
 
-    pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
+    pub(super) async fn write_as_revoked_user(&self, trial: &ConditionTest) {
         let attempt = async |sdk: &SdkProcess| {
             let key = format!("revoked-{}", sdk.name);
             revocation::check_forbidden_write(
@@ -87,7 +87,7 @@ impl Applications {
         join_all(self.sdks.iter().map(attempt)).await;
     }
 
-    pub(super) async fn check_sdk_operations(&self, trial: &Trial, target: &Target) {
+    pub(super) async fn check_sdk_operations(&self, trial: &ConditionTest, target: &NodeUnderTest) {
         join_all(
             self.sdks
                 .iter()
@@ -97,12 +97,12 @@ impl Applications {
     }
 
     /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
-    pub(super) async fn check_failover(&self, trial: &Trial, targets: &[Target]) {
+    pub(super) async fn check_failover(&self, trial: &ConditionTest, targets: &[NodeUnderTest]) {
         if targets.iter().any(|target| target.state == ReplicaState::Lagging) {
             for sdk in &self.sdks {
                 trial
-                    .attempt("SDK failover from a lagging node", true, async || {
-                        check_notified(trial, sdk, ALL_NODES_CLIENT)
+                    .try_operation("SDK failover from a lagging node", true, async || {
+                        check_last_notification(trial, sdk, ALL_NODES_CLIENT)
                     })
                     .await;
             }
@@ -110,18 +110,18 @@ impl Applications {
     }
 
     /// Checks that all clients have recovered.
-    pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
+    pub(super) async fn verify(&self, trial: &ConditionTest, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
             for client in (0..self.nodes)
                 .map(config_client)
                 .chain([ALL_NODES_CLIENT.to_owned()])
             {
-                check_notified(trial, sdk, &client)?;
+                check_last_notification(trial, sdk, &client)?;
                 let key = format!("recovered-{}-{client}", sdk.name);
                 let outcome = to_write_outcome(write(sdk, &client, &key, Some(NEW_CONTENT)).await);
                 trial
                     .ledger
-                    .record(Item::Config(key), Some(NEW_CONTENT), outcome)?;
+                    .record(TrackedItem::Config(key), Some(NEW_CONTENT), outcome)?;
             }
         }
         for admin in admins {
@@ -154,7 +154,7 @@ impl Applications {
     }
 }
 
-async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) {
+async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk: &SdkProcess) {
     let (node, client) = (target.node, &config_client(target.node));
     // A node with a wrong clock may reject the token of a client.
     let is_served = trial.condition.clock_offset_seconds() == 0;
@@ -168,29 +168,29 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
                 .filter(|content| !content.is_empty())
                 .map(str::to_owned))
         };
-        let values = trial.ledger.values(&Item::config(key));
+        let values = trial.ledger.possible_values(&TrackedItem::config(key));
         let is_current = is_served && target.state == ReplicaState::Current;
-        if let Some(found) = trial.attempt("config read through an SDK", is_current, get).await {
+        if let Some(found) = trial.try_operation("config read through an SDK", is_current, get).await {
             // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
                     true => Ok(()),
                     false => Err(anyhow::anyhow!("{} {client} got {found:?} for {key}", sdk.name)),
                 };
-            trial.check("config read through an SDK", verdict);
+            trial.record_check("config read through an SDK", verdict);
         }
     };
     let change = async |verb: &str, content: Option<&str>| {
         let key = key(sdk, verb, node);
         let attempt = async || {
             trial.ledger.record(
-                Item::config(&key),
+                TrackedItem::config(&key),
                 content,
                 to_write_outcome(write(sdk, client, &key, content).await),
             )
         };
         trial
-            .attempt("config write through an SDK", is_served && target.is_writable, attempt)
+            .try_operation("config write through an SDK", is_served && target.is_writable, attempt)
             .await;
     };
     let keep_instances = async || {
@@ -210,7 +210,7 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
         join_all([CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG].map(read)),
         change("publish", Some(NEW_CONTENT)),
         change("delete", None),
-        trial.attempt(
+        trial.try_operation(
             "instance registration through an SDK",
             is_served && target.state != ReplicaState::Starting,
             keep_instances
@@ -220,13 +220,13 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &SdkProcess) 
 
 /// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
 /// notification.
-fn check_notified(trial: &Trial, sdk: &SdkProcess, client: &str) -> anyhow::Result<()> {
+fn check_last_notification(trial: &ConditionTest, sdk: &SdkProcess, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD_CONTENT.to_owned()), |event| event.content);
     anyhow::ensure!(
         trial
             .ledger
-            .values(&Item::config(CHANGED_CONFIG))
+            .possible_values(&TrackedItem::config(CHANGED_CONFIG))
             .is_current(&content),
         "the listener of {} {client} last received {content:?}",
         sdk.name

@@ -127,7 +127,7 @@ impl Session {
     }
 
     /// The history of a config.
-    pub(super) async fn history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
+    pub(super) async fn config_history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
         let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
         let page = self.request_json("GET", "/nacos/v1/cs/history", &query).await?;
         page["pageItems"]
@@ -164,12 +164,12 @@ impl Session {
     }
 
     /// Runs an `rnacos` command against this node.
-    pub(super) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+    pub(super) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<CliOutput> {
         let environment = vec![
             ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
             ("RNACOS_TOKEN".to_owned(), self.token.clone()),
         ];
-        execute(&self.spec, environment, arguments).await
+        run_rnacos_command(&self.spec, environment, arguments).await
     }
 }
 
@@ -178,13 +178,13 @@ pub(super) const FORM_CONTENT_TYPE: &str = "Content-Type: application/x-www-form
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct Output {
+pub(super) struct CliOutput {
     pub(super) code: Option<i32>,
     /// Standard output and standard error.
     pub(super) text: String,
 }
 
-impl Output {
+impl CliOutput {
     /// Returns the output if the exit code is 0.
     pub(super) fn require_success(self) -> anyhow::Result<String> {
         anyhow::ensure!(
@@ -198,11 +198,11 @@ impl Output {
 }
 
 /// Runs an `rnacos` command. Its output is kept in the directory of the node.
-pub(super) async fn execute(
+pub(super) async fn run_rnacos_command(
     spec: &NodeSpec,
     environment: Vec<(String, String)>,
     arguments: &[&str],
-) -> anyhow::Result<Output> {
+) -> anyhow::Result<CliOutput> {
     static COMMANDS: AtomicU64 = AtomicU64::new(0);
     let name = format!(
         "command-{}-{}.log",
@@ -219,7 +219,7 @@ pub(super) async fn execute(
     let (mut child, started) = (program.start()?, Instant::now());
     loop {
         if let Some(status) = child.exit_status()? {
-            return Ok(Output {
+            return Ok(CliOutput {
                 code: status.code(),
                 text: child.output(),
             });

@@ -10,8 +10,8 @@ use anyhow::Context as _;
 use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
-use super::session::{ADMIN, Output, PASSWORD, Session, execute, retry};
-use super::{Condition, Plan, repair};
+use super::session::{ADMIN, CliOutput, PASSWORD, Session, run_rnacos_command, retry};
+use super::{DegradedCondition, DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::disk::{Disk, SmallVolume, run_to_completion};
@@ -26,7 +26,7 @@ const FILLER_FILE: &str = "filler";
 
 /// Backups from which the cluster of each test is initialized.
 #[derive(Debug)]
-pub(super) struct Template {
+pub(super) struct InitialData {
     server: PathBuf,
     /// The backup from which node 1 is restored. The log then does not begin at entry 1, as in any long-running
     /// cluster.
@@ -35,15 +35,15 @@ pub(super) struct Template {
     pub(super) foreign_backups: PathBuf,
 }
 
-impl Template {
-    pub(super) async fn create(server: &Path, directory: &Path) -> anyhow::Result<Template> {
+impl InitialData {
+    pub(super) async fn create(server: &Path, directory: &Path) -> anyhow::Result<InitialData> {
         let (backup, foreign_backups) = (directory.join("backup"), directory.join("backups"));
-        let mut spec = Cluster::specs(server, 1, directory)?.remove(0);
-        configure(&mut spec, &foreign_backups);
+        let mut spec = Cluster::node_specs(server, 1, directory)?.remove(0);
+        configure_node(&mut spec, &foreign_backups);
         let mut node = Node::new(spec);
         node.start()?;
         let admin = retry(START_TIMEOUT, || Session::login(&node.spec, ADMIN)).await?;
-        repair::publish_marker(&admin).await?;
+        repair::publish_marker_config(&admin).await?;
         admin
             .run_cli(&["backup", &backup.to_string_lossy()])
             .await?
@@ -57,7 +57,7 @@ impl Template {
         })
         .await?;
         node.terminate(START_TIMEOUT).await?;
-        Ok(Template {
+        Ok(InitialData {
             server: server.to_owned(),
             backup,
             foreign_backups,
@@ -84,10 +84,10 @@ pub(super) struct Testbed {
 
 impl Testbed {
     pub(super) async fn start(
-        template: &Template,
+        template: &InitialData,
         directory: &Path,
-        plan: &Plan,
-        condition: Condition,
+        plan: &DegradedPlan,
+        condition: DegradedCondition,
         rng: &mut SeededRng,
     ) -> anyhow::Result<Testbed> {
         let count = condition.node_count();
@@ -98,7 +98,7 @@ impl Testbed {
         } else {
             (affected + 1 + rng.next_below(2)) % count
         };
-        let mut specs = Cluster::specs(&template.server, count, directory)?;
+        let mut specs = Cluster::node_specs(&template.server, count, directory)?;
         let network = Network::create(PartitionMethod::Namespaces, &mut specs, directory).await?;
         copy_directory(&template.foreign_backups, &directory.join("backups"))?;
         let mut volumes = Vec::new();
@@ -106,7 +106,7 @@ impl Testbed {
             let volume = SmallVolume::mount(spec.directory.join("volume"), VOLUME_BYTES)?;
             spec.data = volume.path().join("db");
             volumes.push(volume);
-            configure(spec, &directory.join("backups"));
+            configure_node(spec, &directory.join("backups"));
             spec.extra
                 .extend(plan.bug.clone().map(|bug| ("SEEDED_BUG".to_owned(), bug)));
             // A single node keeps the default retention interval, which is its only protection against a wrong clock.
@@ -114,7 +114,7 @@ impl Testbed {
                 add_settings(spec, &[("RNACOS_RETENTION_INTERVAL_MS", "2000")]);
             }
         }
-        let disk = (condition == Condition::FollowerStalled)
+        let disk = (condition == DegradedCondition::FollowerStalled)
             .then(|| Disk::new(directory, "disk"))
             .transpose()?;
         if let Some(disk) = &disk {
@@ -155,12 +155,12 @@ impl Testbed {
         Ok(bed)
     }
 
-    pub(super) fn spec(&self, node: usize) -> &NodeSpec {
+    pub(super) fn node_spec(&self, node: usize) -> &NodeSpec {
         &self.cluster.nodes[node].spec
     }
 
     pub(super) fn data_dir(&self, node: usize) -> &Path {
-        &self.spec(node).data
+        &self.node_spec(node).data
     }
 
     pub(super) fn nodes(&self) -> std::ops::Range<usize> {
@@ -168,10 +168,10 @@ impl Testbed {
     }
 
     /// Runs a local admin command with the settings of a node.
-    pub(super) async fn run_admin_command(&self, node: usize, arguments: &[&str]) -> anyhow::Result<Output> {
-        let mut environment = self.spec(node).environment();
+    pub(super) async fn run_admin_command(&self, node: usize, arguments: &[&str]) -> anyhow::Result<CliOutput> {
+        let mut environment = self.node_spec(node).environment();
         environment.retain(|(name, _)| name.starts_with("RNACOS_"));
-        execute(self.spec(node), environment, arguments).await
+        run_rnacos_command(self.node_spec(node), environment, arguments).await
     }
 
     /// Waits until all nodes are healthy voters.
@@ -181,7 +181,7 @@ impl Testbed {
 
     pub(super) async fn check_healthy(&self) -> anyhow::Result<()> {
         for node in self.nodes() {
-            Session::anonymous(self.spec(node))
+            Session::anonymous(self.node_spec(node))
                 .request_ok("GET", "/health", &[])
                 .await?;
         }
@@ -222,7 +222,7 @@ impl Testbed {
             retry(START_TIMEOUT, async || {
                 let space = self.cluster.nodes[*node]
                     .client(Duration::from_secs(3))
-                    .metric("rnacos_disk_space")
+                    .fetch_metric("rnacos_disk_space")
                     .await;
                 anyhow::ensure!(space == Some(1.0), "the node did not detect low disk space");
                 Ok(())
@@ -289,7 +289,7 @@ impl Drop for Testbed {
     }
 }
 
-fn configure(spec: &mut NodeSpec, backups: &Path) {
+fn configure_node(spec: &mut NodeSpec, backups: &Path) {
     let host = spec.host.to_string();
     add_settings(
         spec,

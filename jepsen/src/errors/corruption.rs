@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CaseEnvironment, CaseOutcome, ERROR_REPORT_TIMEOUT, missing_keywords, publish_reply, relevant_lines,
+    CaseEnvironment, CaseOutcome, ERROR_REPORT_TIMEOUT, missing_keywords, publish_and_get_response, warning_and_error_lines,
 };
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;
@@ -24,21 +24,21 @@ const EXPECTED_KEYWORDS: [&str; 2] = ["rnacos recover", "damage|corrupt|suspect|
 /// The node must either fail to start or reject writes, and must name the recovery command. It must never
 /// serve a truncated log as if it were complete.
 pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 1)?;
+    let mut node = ground.create_node("node", 1)?;
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(Duration::from_secs(10));
     for number in 0..WRITES {
         let written = client
-            .publish(&format!("damage.{number}"), &content(number))
+            .publish(&format!("damage.{number}"), &config_content(number))
             .await;
-        anyhow::ensure!(written.is_done(), "write {number}: {written:?}");
+        anyhow::ensure!(written.is_success(), "write {number}: {written:?}");
     }
     // The recorded fsync position catches up with the log within a second. The node is killed only after that, since
     // corruption beyond that position cannot always be detected.
     sleep(Duration::from_millis(1500)).await;
     node.kill()?;
-    let journal = largest_journal(&node.spec.data.join("wal"))?;
+    let journal = largest_wal_file(&node.spec.data.join("wal"))?;
     let at = flip_middle_byte(&journal)?;
     node.start()?;
     let words = wait_for_corruption_report(&mut node).await;
@@ -47,7 +47,7 @@ pub(super) async fn corrupt_log(ground: &CaseEnvironment<'_>) -> anyhow::Result<
     Ok(CaseOutcome::Output(words))
 }
 
-fn content(number: usize) -> String {
+fn config_content(number: usize) -> String {
     format!("content {number} that must not silently vanish")
 }
 
@@ -62,7 +62,7 @@ async fn wait_for_corruption_report(node: &mut Node) -> anyhow::Result<String> {
             node.output()
         );
         if ended.is_none() {
-            match publish_reply(node, "damage.new", "must be rejected").await {
+            match publish_and_get_response(node, "damage.new", "must be rejected").await {
                 Outcome::Done(Reply { status: 200, .. }) => {
                     anyhow::bail!("the node accepted a write with a corrupt log:\n{}", node.output())
                 }
@@ -71,14 +71,14 @@ async fn wait_for_corruption_report(node: &mut Node) -> anyhow::Result<String> {
                 {
                     return Ok(format!(
                         "HTTP {status}: {body}\n{}",
-                        relevant_lines(&node.output())
+                        warning_and_error_lines(&node.output())
                     ));
                 }
                 _ => {}
             }
         }
         if missing_keywords(&node.output(), &EXPECTED_KEYWORDS).is_empty() && ended.is_some() {
-            return Ok(relevant_lines(&node.output()));
+            return Ok(warning_and_error_lines(&node.output()));
         }
         if ended.is_some() || Instant::now() > deadline {
             let missing = missing_keywords(&node.output(), &EXPECTED_KEYWORDS);
@@ -87,13 +87,13 @@ async fn wait_for_corruption_report(node: &mut Node) -> anyhow::Result<String> {
                 "the error message does not mention {missing:?}:\n{}",
                 node.output()
             );
-            return Ok(relevant_lines(&node.output()));
+            return Ok(warning_and_error_lines(&node.output()));
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-fn largest_journal(wal: &Path) -> anyhow::Result<PathBuf> {
+fn largest_wal_file(wal: &Path) -> anyhow::Result<PathBuf> {
     let mut found = None;
     for entry in fs::read_dir(wal).with_context(|| format!("failed to read {}", wal.display()))? {
         let path = entry?.path();

@@ -8,7 +8,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 
-use super::{CaseEnvironment, CaseOutcome, missing_keywords, publish_reply};
+use super::{CaseEnvironment, CaseOutcome, missing_keywords, publish_and_get_response};
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;
 use crate::disk::SmallVolume;
@@ -29,7 +29,7 @@ const EXPECTED_KEYWORDS: [&str; 2] = ["space|disk", "free|RNACOS_DISK_RESERVE|fr
 /// Fills the disk while a node runs. The node must reject writes with an explanation, continue to serve reads, and keep
 /// running. After the space is freed, it must accept writes again without a restart, and no data may be lost.
 pub(super) async fn run(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutcome> {
-    let mut node = ground.node("node", 1)?;
+    let mut node = ground.create_node("node", 1)?;
     let disk = match SmallVolume::mount(ground.directory.join("disk"), DISK_BYTES) {
         Ok(disk) => disk,
         Err(error) => {
@@ -39,24 +39,24 @@ pub(super) async fn run(ground: &CaseEnvironment<'_>) -> anyhow::Result<CaseOutc
         }
     };
     node.spec.data = disk.path().join("db");
-    let shown = fill_and_free(&mut node, &disk).await;
+    let shown = fill_and_free_disk(&mut node, &disk).await;
     // The process must exit first, since a disk in use cannot be unmounted.
     node.kill()?;
     drop(disk);
     shown
 }
 
-async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<CaseOutcome> {
+async fn fill_and_free_disk(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<CaseOutcome> {
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(Duration::from_secs(10));
     anyhow::ensure!(
-        client.publish("full", "before").await.is_done(),
+        client.publish("full", "before").await.is_success(),
         "the write before filling the disk failed"
     );
 
-    let filler = fill(disk)?;
-    let (status, body) = publish_until_reply(node, |reply| reply.status != 200)
+    let filler = fill_disk(disk)?;
+    let (status, body) = publish_until_expected_response(node, |reply| reply.status != 200)
         .await
         .context("writes are still accepted with a full disk")?;
     let missing = missing_keywords(&body, &EXPECTED_KEYWORDS);
@@ -72,7 +72,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Ca
     anyhow::ensure!(node.is_running(), "the node exited: {}", node.output());
 
     fs::remove_file(filler)?;
-    publish_until_reply(node, |reply| reply.status == 200)
+    publish_until_expected_response(node, |reply| reply.status == 200)
         .await
         .context("writes are still rejected after disk space was freed")?;
     let read = client.get("full", true).await;
@@ -83,7 +83,7 @@ async fn fill_and_free(node: &mut Node, disk: &SmallVolume) -> anyhow::Result<Ca
     Ok(CaseOutcome::Output(format!("HTTP {status}: {body}")))
 }
 
-fn fill(disk: &SmallVolume) -> anyhow::Result<PathBuf> {
+fn fill_disk(disk: &SmallVolume) -> anyhow::Result<PathBuf> {
     let path = disk.path().join("filler");
     write_zeros(&path, disk.free_bytes()?.saturating_sub(REMAINING_FREE_BYTES))?;
     Ok(path)
@@ -99,12 +99,12 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
 }
 
 /// Publishes repeatedly until the response is as expected. Returns its status and body.
-async fn publish_until_reply(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
+async fn publish_until_expected_response(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
     let deadline = Instant::now() + DETECTION_TIMEOUT;
     let mut number = 0;
     loop {
         number += 1;
-        match publish_reply(node, &format!("full.{number}"), "another").await {
+        match publish_and_get_response(node, &format!("full.{number}"), "another").await {
             Outcome::Done(reply) if wanted(&reply) => return Ok((reply.status, reply.body)),
             last if Instant::now() > deadline => {
                 anyhow::bail!("after {} s: {last:?}", DETECTION_TIMEOUT.as_secs())

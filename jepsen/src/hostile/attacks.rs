@@ -17,22 +17,22 @@ use super::wire::{
 
 /// All attacks with their descriptions. `logged`: the log must name the address of the attacker.
 pub(super) const ATTACKS: &[Attack] = &[
-    attack("fuzzed bodies", true),
-    attack("garbage in frames", true),
-    attack("garbage for HTTP/2", true),
-    attack("stream resets", false),
-    attack("rapid resets", true),
-    attack("pushes never read", true),
-    attack("half-open peers", false),
-    attack("half requests", true),
-    attack("silent connections", false),
-    attack("too large", true),
-    attack("gzip bombs", true),
-    attack("a stranger as peer", true),
-    attack("large instances", false),
-    attack("large batches", false),
-    attack("subscriptions", false),
-    attack("patterns", false),
+    define_attack("fuzzed bodies", true),
+    define_attack("garbage in frames", true),
+    define_attack("garbage for HTTP/2", true),
+    define_attack("stream resets", false),
+    define_attack("rapid resets", true),
+    define_attack("pushes never read", true),
+    define_attack("half-open peers", false),
+    define_attack("half requests", true),
+    define_attack("silent connections", false),
+    define_attack("too large", true),
+    define_attack("gzip bombs", true),
+    define_attack("a stranger as peer", true),
+    define_attack("large instances", false),
+    define_attack("large batches", false),
+    define_attack("subscriptions", false),
+    define_attack("patterns", false),
 ];
 
 /// A kind of attack.
@@ -42,7 +42,7 @@ pub(super) struct Attack {
     pub(super) logged: bool,
 }
 
-const fn attack(name: &'static str, logged: bool) -> Attack {
+const fn define_attack(name: &'static str, logged: bool) -> Attack {
     Attack { name, logged }
 }
 
@@ -77,7 +77,7 @@ impl AttackContext {
         let mut rng = SeededRng::new(seed);
         while self.is_running() {
             let _closed: io::Result<()> = match name {
-                "fuzzed bodies" => self.fuzz(&mut rng).await,
+                "fuzzed bodies" => self.send_fuzzed_bodies(&mut rng).await,
                 "garbage in frames" => self.send_garbage_frames(&mut rng).await,
                 "garbage for HTTP/2" => self.send_garbage(&mut rng).await,
                 "stream resets" => self.send_slow_resets().await,
@@ -98,7 +98,7 @@ impl AttackContext {
         }
     }
 
-    async fn fuzz(&self, rng: &mut SeededRng) -> io::Result<()> {
+    async fn send_fuzzed_bodies(&self, rng: &mut SeededRng) -> io::Result<()> {
         let mut raw = RawConnection::open_registered(self.from, self.to, true).await?;
         for _ in 0..200 {
             let body = fuzzed_body(rng);

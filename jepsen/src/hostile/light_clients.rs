@@ -25,7 +25,7 @@ const RETRY_DELAY: Duration = Duration::from_secs(1);
 pub(super) const SERVICE: &str = "behind-proxy";
 
 /// Returns the loopback address of a client. Every 64 clients share one.
-pub(super) fn address(number: u32) -> IpAddr {
+pub(super) fn client_source_address(number: u32) -> IpAddr {
     Ipv4Addr::from_bits(Ipv4Addr::new(127, 67, 0, 1).to_bits() + number / 64).into()
 }
 
@@ -49,7 +49,7 @@ pub(super) async fn connect_listener(
 ) -> (SdkClient, u32) {
     sleep(Duration::from_millis(u64::from(number % 1_000))).await;
     let attempt = || async {
-        let (from, socket) = (address(number), TcpSocket::new_v4()?);
+        let (from, socket) = (client_source_address(number), TcpSocket::new_v4()?);
         socket.bind(SocketAddr::new(from, 0))?;
         let socket = socket.connect(grpc_address(http)).await?;
         socket.set_nodelay(true)?;

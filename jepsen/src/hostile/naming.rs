@@ -57,7 +57,7 @@ impl AttackContext {
         let batch = |name: &'static str, count: usize| BatchInstanceRequest {
             kind: "batchRegisterInstance".into(),
             service_name: name.into(),
-            instances: (0..count).map(instance).collect(),
+            instances: (0..count).map(batch_instance).collect(),
             ..BatchInstanceRequest::default()
         };
         let (too_large, large) = (
@@ -127,7 +127,7 @@ impl AttackContext {
 }
 
 /// Builds one instance for a batch registration.
-fn instance(number: usize) -> Instance<'static> {
+fn batch_instance(number: usize) -> Instance<'static> {
     let (high, low) = (number / 60_000, number % 60_000);
     Instance {
         ip: format!("10.9.0.{high}").into(),
@@ -153,7 +153,7 @@ pub(super) async fn run_naming_client(http: SocketAddr, key: String, diary: Arc<
             let wrote = timeout(SDK_TIMEOUT, register(&mut sdk, &key, version)).await;
             diary.record_latency(started);
             let started = Instant::now();
-            let read = timeout(SDK_TIMEOUT, query(&mut sdk, &key)).await;
+            let read = timeout(SDK_TIMEOUT, query_instance_version(&mut sdk, &key)).await;
             diary.record_latency(started);
             let expected = version.to_string();
             match (wrote, read) {
@@ -187,7 +187,7 @@ async fn register(sdk: &mut SdkClient, key: &str, version: u64) -> Result<(), Ca
 }
 
 /// Returns the version in the metadata of the service's only instance, or all versions if there are several instances.
-async fn query(sdk: &mut SdkClient, key: &str) -> Result<String, CallError> {
+async fn query_instance_version(sdk: &mut SdkClient, key: &str) -> Result<String, CallError> {
     let request = ServiceQueryRequest {
         service_name: key.into(),
         ..ServiceQueryRequest::default()

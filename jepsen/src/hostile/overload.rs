@@ -44,7 +44,7 @@ const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// Parameters of an overload test case.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct OverloadPlan {
     /// One of [`CASES`].
     pub case: String,
     /// Directory of the built SDKs.
@@ -59,7 +59,7 @@ pub struct Plan {
 
 /// Cluster, SDK clients and report of an overload test.
 struct OverloadContext<'a> {
-    plan: &'a Plan,
+    plan: &'a OverloadPlan,
     dir: &'a Path,
     cluster: Cluster,
     /// HTTP address of the leader.
@@ -69,7 +69,7 @@ struct OverloadContext<'a> {
 }
 
 /// Runs one overload test case on a new three-node cluster.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &OverloadPlan) -> anyhow::Result<Report> {
     let shares = [
         CpuQuota::new(CORES_PER_NODE)?,
         CpuQuota::new(CORES_PER_NODE)?,
@@ -100,7 +100,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             "an SDK request failed before the overload began: {error}"
         ));
     }
-    let (term, setups) = (scene.highest_term().await?, scene.connection_setups().await?);
+    let (term, setups) = (scene.highest_term().await?, scene.connection_setup_count().await?);
     let has_ended = AtomicBool::new(false);
     let judging = join_all(
         judges
@@ -120,7 +120,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     scene.report.add_measurement("elections", elections);
     scene.require(elections == 0, || format!("{elections} elections"));
     if matches!(&*plan.case, "reads" | "writes") {
-        let reconnects = scene.connection_setups().await? - setups;
+        let reconnects = scene.connection_setup_count().await? - setups;
         scene.report.add_measurement("reconnects", reconnects);
         scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
     }
@@ -137,7 +137,7 @@ impl<'a> OverloadContext<'a> {
     async fn start(
         server: &Path,
         dir: &'a Path,
-        plan: &'a Plan,
+        plan: &'a OverloadPlan,
         shares: &[CpuQuota],
     ) -> anyhow::Result<OverloadContext<'a>> {
         let created = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
@@ -158,9 +158,9 @@ impl<'a> OverloadContext<'a> {
             // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
-        let mut specs = Cluster::specs(server, shares.len(), dir)?;
+        let mut specs = Cluster::node_specs(server, shares.len(), dir)?;
         for (spec, share) in specs.iter_mut().zip(shares) {
-            let within = share.wrap_program(program(dir, "env", &[]));
+            let within = share.wrap_program(program_from_path(dir, "env", &[]));
             spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
             spec.extra = settings
                 .iter()
@@ -176,7 +176,7 @@ impl<'a> OverloadContext<'a> {
             let is_ready = async || matches!(client.call("GET", "/health").await, Outcome::Done(reply) if reply.status == 200);
             wait_until("a node is ready", START_TIMEOUT, is_ready).await?;
         }
-        loadtest::grpc::wait_until_open(&cluster.addresses()).await?;
+        loadtest::grpc::wait_for_grpc_ports(&cluster.addresses()).await?;
         Ok(OverloadContext {
             plan,
             dir,
@@ -200,7 +200,7 @@ impl<'a> OverloadContext<'a> {
     /// `wrk` reads or publishes one config as fast as it can.
     async fn run_flood(&mut self) -> anyhow::Result<()> {
         let published = Client::new(self.leader, SDK_TIMEOUT).publish("flood", "x").await;
-        anyhow::ensure!(published.is_done(), "{published:?}");
+        anyhow::ensure!(published.is_success(), "{published:?}");
         let method = if self.plan.case == "writes" { "POST" } else { "GET" };
         let script =
             format!("wrk.method = '{method}'\nwrk.body = ''\nwrk.headers['X-Forwarded-For'] = '10.66.0.1'\n");
@@ -222,7 +222,7 @@ impl<'a> OverloadContext<'a> {
             "flood.lua",
             &url,
         ];
-        let mut wrk = program(self.dir, "wrk", &arguments).start()?;
+        let mut wrk = program_from_path(self.dir, "wrk", &arguments).start()?;
         wait_until("wrk exits", self.plan.flood_duration + HEAL_TIMEOUT, async || {
             !matches!(wrk.exit_status(), Ok(None))
         })
@@ -267,7 +267,7 @@ impl<'a> OverloadContext<'a> {
             timeout(
                 SDK_TIMEOUT,
                 SdkClient::open_from_address(
-                    light_clients::address(number * 64),
+                    light_clients::client_source_address(number * 64),
                     grpc_address(self.leader),
                     ignore_pushes(),
                 ),
@@ -354,7 +354,7 @@ impl<'a> OverloadContext<'a> {
             text.push_str(&format!(" server node{number} {}\n", grpc_address(http)));
         }
         std::fs::write(self.dir.join("haproxy.cfg"), text)?;
-        let haproxy = program(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
+        let haproxy = program_from_path(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDERS {
             providers.spawn(light_clients::run_provider(number, front));
@@ -429,19 +429,19 @@ impl<'a> OverloadContext<'a> {
     }
 
     /// Returns the number of connections that SDKs have set up with the leader.
-    async fn connection_setups(&self) -> anyhow::Result<f64> {
+    async fn connection_setup_count(&self) -> anyhow::Result<f64> {
         self.metric(self.leader, "rnacos_grpc_setups_total{result=\"registered\"}")
             .await
     }
 
     async fn metric(&self, http: SocketAddr, name: &str) -> anyhow::Result<f64> {
-        let value = Client::new(http, HEAL_TIMEOUT).metric(name).await;
+        let value = Client::new(http, HEAL_TIMEOUT).fetch_metric(name).await;
         value.with_context(|| format!("{http} does not report {name}"))
     }
 }
 
 /// Builds the launch settings for a program in `PATH`, with its output in `dir`.
-fn program(dir: &Path, name: &str, arguments: &[&str]) -> Program {
+fn program_from_path(dir: &Path, name: &str, arguments: &[&str]) -> Program {
     Program {
         path: name.into(),
         arguments: arguments.iter().map(Into::into).collect(),

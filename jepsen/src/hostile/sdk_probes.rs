@@ -9,7 +9,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::GROUP;
 use crate::sdk::SdkProcess;
-use crate::verdict::Durations;
+use crate::verdict::DurationSamples;
 
 /// Delay between two publish-and-read rounds of an SDK client.
 const ROUND_INTERVAL: Duration = Duration::from_millis(40);
@@ -24,8 +24,8 @@ pub(super) struct SdkProbe {
 /// The measured results of an SDK client's requests.
 #[derive(Debug, Default)]
 pub(super) struct ProbeResults {
-    pub(super) reads: Durations,
-    pub(super) writes: Durations,
+    pub(super) reads: DurationSamples,
+    pub(super) writes: DurationSamples,
     pub(super) errors: Vec<String>,
     /// For each publish: its start time relative to the first publish, and its latency.
     publish_timeline: Vec<(Duration, Duration)>,

@@ -15,7 +15,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use crate::api::{Client, GROUP, md5_hex};
-use crate::verdict::Durations;
+use crate::verdict::DurationSamples;
 
 /// Timeout of requests in SDKs.
 pub(super) const SDK_TIMEOUT: Duration = Duration::from_secs(3);
@@ -25,8 +25,8 @@ pub(super) const ROUND_INTERVAL: Duration = Duration::from_millis(20);
 /// Latencies and errors that a client observed.
 #[derive(Debug, Default)]
 pub(super) struct ClientResults {
-    pub(super) baseline: Durations,
-    pub(super) under_attack: Durations,
+    pub(super) baseline: DurationSamples,
+    pub(super) under_attack: DurationSamples,
     pub(super) errors: Vec<String>,
 }
 
@@ -175,7 +175,7 @@ pub(super) async fn run_http_client(http: SocketAddr, key: String, diary: Arc<Cl
         let read = client.get(&key, false).await;
         diary.record_latency(started);
         let right = matches!(&read, crate::api::Outcome::Done(Some(read)) if *read == content);
-        if !wrote.is_done() || !right {
+        if !wrote.is_success() || !right {
             diary.record_error(format!("HTTP client {key}: published {wrote:?}, read {read:?}"));
         }
         sleep(ROUND_INTERVAL).await;

@@ -10,7 +10,7 @@ use std::time::Duration;
 use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
 use loadtest::http::encode_form;
 use loadtest::naming::{
-    GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER, Registration, heartbeat_code, ip,
+    GROUP, INSTANCE_PATH, InstanceList, PORT, REGISTER, Registration, heartbeat_response_code, instance_ip,
 };
 use proto::nacos::config::ConfigPublishRequest;
 use proto::nacos::naming::SubscribeServiceRequest;
@@ -23,7 +23,7 @@ use tokio::time::{Instant, sleep, timeout};
 use crate::api::{Client, Outcome, Reply};
 use crate::node::POLL_INTERVAL;
 use crate::upgrade::RETRY_WINDOW;
-use crate::verdict::{Durations, Report};
+use crate::verdict::{DurationSamples, Report};
 
 const SERVICE: &str = "logins";
 /// Application counts, in numbering order: HTTP applications first, then gRPC applications, then the idle one.
@@ -43,7 +43,7 @@ const GRPC_CALL_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) struct AccessToken(pub(super) String);
 
 /// Data shared by all applications.
-struct SharedState {
+struct SharedApplicationState {
     addresses: Vec<SocketAddr>,
     timeout_multiplier: u32,
     stop: AtomicBool,
@@ -51,10 +51,10 @@ struct SharedState {
     all_registered: AtomicBool,
     login: RwLock<Option<AccessToken>>,
     errors: Mutex<Vec<String>>,
-    latencies: Mutex<Durations>,
+    latencies: Mutex<DurationSamples>,
 }
 
-impl SharedState {
+impl SharedApplicationState {
     fn is_stopping(&self) -> bool {
         self.stop.load(Ordering::Relaxed)
     }
@@ -96,13 +96,13 @@ pub(super) fn application_identifier(row: &Value) -> String {
 
 /// The running applications.
 pub(super) struct Applications {
-    shared: Arc<SharedState>,
+    shared: Arc<SharedApplicationState>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 impl Applications {
     pub(super) fn start(addresses: &[SocketAddr], timeout_multiplier: u32) -> Applications {
-        let shared = Arc::new(SharedState {
+        let shared = Arc::new(SharedApplicationState {
             addresses: addresses.to_vec(),
             timeout_multiplier,
             stop: AtomicBool::default(),
@@ -131,7 +131,7 @@ impl Applications {
         for address in &self.shared.addresses {
             let mut client = Client::new(*address, timeout);
             loop {
-                let list = client.call("GET", &list_target("")).await;
+                let list = client.call("GET", &instance_list_path("")).await;
                 if matches!(&list, Outcome::Done(reply) if missing_instances(&reply.body).is_empty()) {
                     break;
                 }
@@ -181,13 +181,13 @@ impl Applications {
             .lock()
             .unwrap_or_else(PoisonError::into_inner);
         report.add_measurement("request latency, including retries", &*responses);
-        report.require(responses.count() > 100, || {
+        report.mark_inconclusive_unless(responses.count() > 100, || {
             "too few requests received a response".to_owned()
         });
     }
 }
 
-fn list_target(token: &str) -> String {
+fn instance_list_path(token: &str) -> String {
     let query = encode_form(&[
         ("serviceName", SERVICE),
         ("groupName", GROUP),
@@ -198,7 +198,7 @@ fn list_target(token: &str) -> String {
 
 /// Returns the applications whose instances are missing from an instance list.
 fn missing_instances(body: &str) -> Vec<u32> {
-    let listed = InstanceList::parse(body.as_bytes()).map(|listed| listed.instances());
+    let listed = InstanceList::parse(body.as_bytes()).map(|listed| listed.instance_ids());
     let listed = listed.unwrap_or_default();
     (0..TOTAL_APPLICATIONS)
         .filter(|number| !listed.contains(number))
@@ -208,13 +208,13 @@ fn missing_instances(body: &str) -> Vec<u32> {
 /// An HTTP application. Repeatedly sends a heartbeat for its instance, writes a config, reads it back, and checks the
 /// instance list.
 struct HttpApplication {
-    shared: Arc<SharedState>,
+    shared: Arc<SharedApplicationState>,
     number: u32,
     clients: Vec<Client>,
 }
 
 impl HttpApplication {
-    fn new(shared: Arc<SharedState>, number: u32) -> HttpApplication {
+    fn new(shared: Arc<SharedApplicationState>, number: u32) -> HttpApplication {
         let timeout = RETRY_WINDOW * shared.timeout_multiplier;
         let clients = shared
             .addresses
@@ -229,7 +229,7 @@ impl HttpApplication {
 
     async fn run(mut self) {
         let config = format!("logins.{}", self.number);
-        let (ip, port) = (ip(self.number).to_string(), PORT.to_string());
+        let (ip, port) = (instance_ip(self.number).to_string(), PORT.to_string());
         let instance = [
             ("serviceName", SERVICE),
             ("groupName", GROUP),
@@ -254,7 +254,7 @@ impl HttpApplication {
             }
             let beat = format!("{INSTANCE_PATH}/beat");
             let beat = self.request("PUT", &beat, &instance).await;
-            if beat.is_some_and(|response| heartbeat_code(response.as_bytes()) != Some(10_200)) {
+            if beat.is_some_and(|response| heartbeat_response_code(response.as_bytes()) != Some(10_200)) {
                 self.request("POST", INSTANCE_PATH, &instance).await;
             }
             self.check_instance_list().await;
@@ -323,7 +323,7 @@ impl HttpApplication {
 /// A gRPC application. Registers, subscribes and keeps its connection open. If the connection breaks, it fails over to
 /// the next node.
 struct GrpcApplication {
-    shared: Arc<SharedState>,
+    shared: Arc<SharedApplicationState>,
     number: u32,
 }
 

@@ -105,10 +105,10 @@ pub fn check(record: &RunRecord, nodes: usize) -> Findings {
     }
     for ((node, service), lists) in &mut lists {
         lists.sort_unstable_by_key(|seen| seen.asked);
-        check_losses(record, &problems, *node, *service, lists, &mut findings);
+        check_missing_instances(record, &problems, *node, *service, lists, &mut findings);
         check_stale_instances(record, &problems, *node, *service, lists, &mut findings);
         check_empty_lists(record, &problems, *node, *service, lists, &mut findings);
-        check_stamps(*node, *service, lists, &mut findings);
+        check_timestamps(*node, *service, lists, &mut findings);
     }
     check_pushes(record, &problems, &mut findings);
     check_availability(record, &problems, nodes, &mut findings);
@@ -119,7 +119,7 @@ fn format_seconds(at: Micros) -> String {
     format!("{:.2} s", at as f64 / SECOND as f64)
 }
 
-fn check_losses(
+fn check_missing_instances(
     record: &RunRecord,
     problems: &FaultPeriods,
     node: usize,
@@ -130,7 +130,7 @@ fn check_losses(
     for judged in record
         .lives
         .values()
-        .filter_map(|life| checked_registration(record, problems, life))
+        .filter_map(|life| registration_to_check(record, problems, life))
     {
         if judged.registration.service != service {
             continue;
@@ -252,7 +252,7 @@ fn check_empty_lists(
 }
 
 /// Determines how long a registered instance must stay listed. Returns `None` if it is exempt from that check.
-fn checked_registration<'r>(
+fn registration_to_check<'r>(
     record: &'r RunRecord,
     problems: &FaultPeriods,
     registration: &'r Registration,
@@ -479,7 +479,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
 }
 
 /// Checks the timestamps of one service in the instance lists of one node.
-fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
+fn check_timestamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
     // Compare each instance list with the highest-timestamp list received before it was requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);

@@ -79,7 +79,7 @@ impl ClientKind {
 
 /// Data shared by all clients.
 #[derive(Debug)]
-pub struct SharedState {
+pub struct SharedClientState {
     /// History of all requests and observed instance lists.
     pub log: Arc<SharedRunRecord>,
     /// HTTP addresses of the nodes, by index.
@@ -90,8 +90,8 @@ pub struct SharedState {
     pub settled: AtomicUsize,
 }
 
-impl SharedState {
-    pub(super) fn is_settling(&self) -> bool {
+impl SharedClientState {
+    pub(super) fn is_run_ending(&self) -> bool {
         self.settle.load(Ordering::Relaxed)
     }
 
@@ -149,22 +149,22 @@ pub(super) fn heartbeat_interval(rng: &mut SeededRng) -> Duration {
     random_duration(rng, HEARTBEAT_INTERVAL_MS)
 }
 
-pub(super) fn heartbeat_count(rng: &mut SeededRng) -> u64 {
+pub(super) fn random_heartbeat_count(rng: &mut SeededRng) -> u64 {
     rng.next_in_range(HEARTBEATS_PER_ACTION.0, HEARTBEATS_PER_ACTION.1)
 }
 
 /// Waits without a registered instance. When the run ends, half of the clients register immediately.
-pub(super) async fn stay_unregistered(world: &SharedState, rng: &mut SeededRng) -> bool {
+pub(super) async fn stay_unregistered(world: &SharedClientState, rng: &mut SeededRng) -> bool {
     let back = rng.chance(50);
     let end = tokio::time::Instant::now() + random_duration(rng, UNREGISTERED_MS);
-    while tokio::time::Instant::now() < end && !world.is_settling() {
+    while tokio::time::Instant::now() < end && !world.is_run_ending() {
         sleep(Duration::from_millis(50)).await;
     }
-    back || !world.is_settling()
+    back || !world.is_run_ending()
 }
 
 /// Counts this client as finished once it has completed its final registration or deregistration.
-pub(super) fn count_as_settled(world: &SharedState, counted: &mut bool) {
+pub(super) fn mark_client_finished(world: &SharedClientState, counted: &mut bool) {
     if !std::mem::replace(counted, true) {
         world.settled.fetch_add(1, Ordering::Relaxed);
     }
@@ -178,7 +178,7 @@ pub fn service_name(number: u32) -> String {
 
 /// Starts `count` clients, which run until they are aborted.
 #[must_use]
-pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandle<()>> {
+pub fn start(count: usize, seed: u64, world: &Arc<SharedClientState>) -> Vec<JoinHandle<()>> {
     (0..count)
         .map(|number| {
             let (world, habit) = (Arc::clone(world), ClientKind::for_client(number));
@@ -195,7 +195,7 @@ pub fn start(count: usize, seed: u64, world: &Arc<SharedState>) -> Vec<JoinHandl
 
 /// A client that uses HTTP.
 struct HttpClient {
-    shared: Arc<SharedState>,
+    shared: Arc<SharedClientState>,
     instance: u32,
     kind: ClientKind,
     rng: SeededRng,
@@ -214,7 +214,7 @@ struct AttemptResult {
 }
 
 impl HttpClient {
-    fn new(shared: Arc<SharedState>, instance: u32, kind: ClientKind, rng: SeededRng) -> Self {
+    fn new(shared: Arc<SharedClientState>, instance: u32, kind: ClientKind, rng: SeededRng) -> Self {
         let clients = shared
             .addresses
             .iter()
@@ -235,29 +235,29 @@ impl HttpClient {
         let mut counted = false;
         'registered: loop {
             let keeper = self.register().await;
-            let mut beats_left = heartbeat_count(&mut self.rng);
+            let mut beats_left = random_heartbeat_count(&mut self.rng);
             loop {
-                if self.shared.is_settling() {
-                    count_as_settled(&self.shared, &mut counted);
+                if self.shared.is_run_ending() {
+                    mark_client_finished(&self.shared, &mut counted);
                 }
                 sleep(heartbeat_interval(&mut self.rng)).await;
                 if !self.heartbeat(keeper).await {
                     continue 'registered;
                 }
                 beats_left = beats_left.saturating_sub(1);
-                if beats_left > 0 || self.shared.is_settling() {
+                if beats_left > 0 || self.shared.is_run_ending() {
                     continue;
                 }
-                beats_left = heartbeat_count(&mut self.rng);
+                beats_left = random_heartbeat_count(&mut self.rng);
                 match ClientAction::choose_random(&mut self.rng, self.kind) {
                     ClientAction::Stay | ClientAction::Move => continue,
                     ClientAction::Deregister => self.deregister(keeper).await,
                     ClientAction::Die => {
-                        self.record_end(keeper, EndReason::Died, self.shared.log.now(), None, self.at)
+                        self.record_registration_end(keeper, EndReason::Died, self.shared.log.now(), None, self.at)
                     }
                 }
                 if !stay_unregistered(&self.shared, &mut self.rng).await {
-                    count_as_settled(&self.shared, &mut counted);
+                    mark_client_finished(&self.shared, &mut counted);
                     return;
                 }
                 continue 'registered;
@@ -299,11 +299,11 @@ impl HttpClient {
     /// Sends one heartbeat. Returns false if the servers do not know the instance.
     async fn heartbeat(&mut self, keeper: u32) -> bool {
         let right = |body: &str| {
-            let code = loadtest::naming::heartbeat_code(body.as_bytes());
+            let code = loadtest::naming::heartbeat_response_code(body.as_bytes());
             code == Some(10200) || code == Some(20404)
         };
         let tried = self.try_all_nodes(RequestKind::Beat, "", right).await;
-        if loadtest::naming::heartbeat_code(tried.body.as_bytes()) == Some(10200) {
+        if loadtest::naming::heartbeat_response_code(tried.body.as_bytes()) == Some(10200) {
             let answered = self.shared.log.now();
             self.shared.log.update_registration(keeper, |life| {
                 life.kept.push(tried.sent);
@@ -311,22 +311,22 @@ impl HttpClient {
             });
             return true;
         }
-        self.record_end(keeper, EndReason::Forgotten, tried.sent, None, tried.node);
+        self.record_registration_end(keeper, EndReason::Forgotten, tried.sent, None, tried.node);
         false
     }
 
     async fn deregister(&mut self, keeper: u32) {
         let asked = self.shared.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
-        self.record_end(keeper, EndReason::Deregistered, asked, None, self.at);
+        self.record_registration_end(keeper, EndReason::Deregistered, asked, None, self.at);
         let tried = self
             .try_all_nodes(RequestKind::Deregister, "", |body| body == "ok")
             .await;
         let acknowledged = Some(self.shared.log.now());
-        self.record_end(keeper, EndReason::Deregistered, asked, acknowledged, tried.node);
+        self.record_registration_end(keeper, EndReason::Deregistered, asked, acknowledged, tried.node);
     }
 
-    fn record_end(
+    fn record_registration_end(
         &self,
         keeper: u32,
         how: EndReason,
@@ -413,7 +413,7 @@ impl HttpClient {
 
 /// Returns true if a request for the instance may still be applied at this time.
 #[must_use]
-pub fn is_in_doubt(doubts: &[IndeterminateRequest], instance: u32, since: Micros) -> bool {
+pub fn has_indeterminate_request(doubts: &[IndeterminateRequest], instance: u32, since: Micros) -> bool {
     doubts
         .iter()
         .any(|doubt| doubt.instance == instance && doubt.at >= since)

@@ -12,8 +12,8 @@ use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use tokio::time::{sleep, timeout};
 
 use super::clients::{
-    ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, count_as_settled,
-    heartbeat_count, heartbeat_interval, service_name, stay_unregistered,
+    ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState, mark_client_finished,
+    random_heartbeat_count, heartbeat_interval, service_name, stay_unregistered,
 };
 use super::record::{ClientProtocol, EndReason, Micros, RegistrationEnd, RequestKind, SECOND};
 
@@ -33,14 +33,14 @@ struct RegisteredConnection {
 
 /// A client that uses gRPC.
 pub(super) struct GrpcClient {
-    shared: Arc<SharedState>,
+    shared: Arc<SharedClientState>,
     instance: u32,
     rng: SeededRng,
     at: usize,
 }
 
 impl GrpcClient {
-    pub(super) fn new(shared: Arc<SharedState>, instance: u32, rng: SeededRng) -> Self {
+    pub(super) fn new(shared: Arc<SharedClientState>, instance: u32, rng: SeededRng) -> Self {
         Self {
             at: instance as usize,
             shared,
@@ -53,14 +53,14 @@ impl GrpcClient {
         let mut counted = false;
         'away: loop {
             let mut held = self.register_on_any_node().await;
-            let mut beats_left = heartbeat_count(&mut self.rng);
+            let mut beats_left = random_heartbeat_count(&mut self.rng);
             loop {
-                if self.shared.is_settling() {
-                    count_as_settled(&self.shared, &mut counted);
+                if self.shared.is_run_ending() {
+                    mark_client_finished(&self.shared, &mut counted);
                 }
                 sleep(heartbeat_interval(&mut self.rng)).await;
                 if !self.is_alive(&mut held).await {
-                    self.record_end(
+                    self.record_registration_end(
                         held.registration_id,
                         EndReason::Broken,
                         self.shared.log.now(),
@@ -72,16 +72,16 @@ impl GrpcClient {
                     continue;
                 }
                 beats_left = beats_left.saturating_sub(1);
-                if beats_left > 0 || self.shared.is_settling() {
+                if beats_left > 0 || self.shared.is_run_ending() {
                     continue;
                 }
-                beats_left = heartbeat_count(&mut self.rng);
+                beats_left = random_heartbeat_count(&mut self.rng);
                 match ClientAction::choose_random(&mut self.rng, ClientKind::Connected) {
                     ClientAction::Stay => continue,
                     ClientAction::Move => {
                         let new = self.register_on_any_node().await;
                         sleep(CONNECTION_OVERLAP).await;
-                        self.record_end(
+                        self.record_registration_end(
                             held.registration_id,
                             EndReason::Moved,
                             self.shared.log.now(),
@@ -93,7 +93,7 @@ impl GrpcClient {
                     }
                     ClientAction::Deregister => self.deregister(held).await,
                     ClientAction::Die => {
-                        self.record_end(
+                        self.record_registration_end(
                             held.registration_id,
                             EndReason::Died,
                             self.shared.log.now(),
@@ -104,7 +104,7 @@ impl GrpcClient {
                     }
                 }
                 if !stay_unregistered(&self.shared, &mut self.rng).await {
-                    count_as_settled(&self.shared, &mut counted);
+                    mark_client_finished(&self.shared, &mut counted);
                     return;
                 }
                 continue 'away;
@@ -170,7 +170,7 @@ impl GrpcClient {
             Err(reason) => {
                 // The request may still be applied until the server detects that the connection is closed.
                 self.shared.record_unknown_outcome(self.instance);
-                self.record_end(registration_id, EndReason::Broken, sent, None, node);
+                self.record_registration_end(registration_id, EndReason::Broken, sent, None, node);
                 self.shared.record_request(
                     node,
                     RequestKind::Register,
@@ -209,7 +209,7 @@ impl GrpcClient {
     async fn deregister(&mut self, mut held: RegisteredConnection) {
         let asked = self.shared.log.now();
         // Record this before sending the request: from then on, no node is required to list the instance.
-        self.record_end(
+        self.record_registration_end(
             held.registration_id,
             EndReason::Deregistered,
             asked,
@@ -235,7 +235,7 @@ impl GrpcClient {
             Some(_) => EndReason::Deregistered,
             None => EndReason::Died,
         };
-        self.record_end(held.registration_id, how, asked, acknowledged, held.node);
+        self.record_registration_end(held.registration_id, how, asked, acknowledged, held.node);
     }
 
     async fn send_instance_request(
@@ -257,7 +257,7 @@ impl GrpcClient {
             .map_err(|error| error.to_string())
     }
 
-    fn record_end(
+    fn record_registration_end(
         &self,
         keeper: u32,
         how: EndReason,

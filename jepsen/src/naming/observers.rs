@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use loadtest::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
-use loadtest::naming::{GROUP, InstanceList, instance_number, list_request};
+use loadtest::naming::{GROUP, InstanceList, instance_id_from_ip, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
 };
@@ -14,7 +14,7 @@ use proto::nacos::{Message as _, Payload};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, service_name};
+use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState, service_name};
 use super::record::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
 use crate::api::{Client, Outcome, Reply};
 
@@ -35,7 +35,7 @@ static NEXT_CONNECTION_NUMBER: AtomicU32 = AtomicU32::new(1);
 
 /// Starts the observers, which run until they are aborted.
 #[must_use]
-pub fn start(world: &Arc<SharedState>, reported: &SubscriberLists) -> Vec<JoinHandle<()>> {
+pub fn start(world: &Arc<SharedClientState>, reported: &SubscriberLists) -> Vec<JoinHandle<()>> {
     let nodes = 0..world.addresses.len();
     let listing = nodes
         .clone()
@@ -56,7 +56,7 @@ pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
                 .metadata
                 .get(REGISTRATION_ID_KEY)
                 .and_then(|keeper| keeper.parse().ok());
-            Some((instance_number(&host.ip)?, keeper.unwrap_or(0), host.healthy))
+            Some((instance_id_from_ip(&host.ip)?, keeper.unwrap_or(0), host.healthy))
         })
         .collect();
     shown.sort_unstable();
@@ -64,8 +64,8 @@ pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
 }
 
 /// Requests one instance list. The error describes a response that is not a list.
-pub async fn list_once(
-    world: &SharedState,
+pub async fn query_instance_list(
+    world: &SharedClientState,
     client: &mut Client,
     node: usize,
     number: u32,
@@ -111,17 +111,17 @@ pub async fn list_once(
     Ok(hosts)
 }
 
-async fn poll_lists(world: Arc<SharedState>, node: usize) {
+async fn poll_lists(world: Arc<SharedClientState>, node: usize) {
     let mut client = Client::new(world.addresses[node], REQUEST_TIMEOUT);
     loop {
         for number in 0..SERVICES {
-            let _ = list_once(&world, &mut client, node, number).await;
+            let _ = query_instance_list(&world, &mut client, node, number).await;
             sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-async fn subscribe_loop(world: Arc<SharedState>, node: usize, reported: SubscriberLists) {
+async fn subscribe_loop(world: Arc<SharedClientState>, node: usize, reported: SubscriberLists) {
     loop {
         let connection = NEXT_CONNECTION_NUMBER.fetch_add(1, Ordering::Relaxed);
         if let Ok(sdk) = subscribe(&world, node, connection, &reported).await {
@@ -134,7 +134,7 @@ async fn subscribe_loop(world: Arc<SharedState>, node: usize, reported: Subscrib
 }
 
 async fn subscribe(
-    world: &Arc<SharedState>,
+    world: &Arc<SharedClientState>,
     node: usize,
     connection: u32,
     reported: &SubscriberLists,
@@ -180,14 +180,14 @@ async fn subscribe(
 }
 
 fn record_push(
-    world: &SharedState,
+    world: &SharedClientState,
     node: usize,
     connection: u32,
     info: ServiceInfo<'_>,
     reported: &SubscriberLists,
 ) {
     let now: Micros = world.log.now();
-    let Some(number) = service_number(&info.name) else {
+    let Some(number) = parse_service_index(&info.name) else {
         return;
     };
     let listed = InstanceList::from_service_info(info);
@@ -208,7 +208,7 @@ fn record_push(
 }
 
 /// Parses the service index from a service name, which some servers prefix with the group.
-fn service_number(name: &str) -> Option<u32> {
+fn parse_service_index(name: &str) -> Option<u32> {
     let plain = name.rsplit("@@").next()?;
     (0..SERVICES).find(|number| service_name(*number) == plain)
 }

@@ -73,7 +73,7 @@ async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
     let deadline = Instant::now() + PROPAGATION_TIMEOUT;
     loop {
         let found = match client.call("GET", LIST_QUERY).await {
-            Outcome::Done(Reply { status: 200, body }) if is_complete(&body) => return Ok(()),
+            Outcome::Done(Reply { status: 200, body }) if has_all_instances(&body) => return Ok(()),
             Outcome::Done(Reply { status, body }) => format!("{status} {body}"),
             other => format!("{other:?}"),
         };
@@ -85,7 +85,7 @@ async fn wait_until_all_listed(mut client: Client) -> Result<(), String> {
 }
 
 /// True if the list has exactly the three instances, all healthy and with their metadata.
-fn is_complete(body: &str) -> bool {
+fn has_all_instances(body: &str) -> bool {
     let Ok(listed) = InstanceList::parse(body.as_bytes()) else {
         return false;
     };
@@ -119,9 +119,9 @@ mod tests {
             let hosts: Vec<String> = hosts.iter().map(|place| host(*place)).collect();
             format!("{{\"hosts\":[{}]}}", hosts.join(","))
         };
-        assert!(is_complete(&list(&[2, 0, 1])));
+        assert!(has_all_instances(&list(&[2, 0, 1])));
         for wrong in [&[0, 1][..], &[0, 1, 1], &[0, 1, 2, 2], &[]] {
-            assert!(!is_complete(&list(wrong)), "{wrong:?}");
+            assert!(!has_all_instances(&list(wrong)), "{wrong:?}");
         }
     }
 }

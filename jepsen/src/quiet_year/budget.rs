@@ -15,7 +15,7 @@ const HISTORY_MAX: usize = 100;
 /// The sizes of all configs and of their history. They are derived from the writes, so a server that retains too much
 /// does not get a larger budget.
 #[derive(Debug, Default)]
-pub struct Budget {
+pub struct ResourceBudget {
     configs: BTreeMap<String, ConfigSizes>,
 }
 
@@ -26,7 +26,7 @@ struct ConfigSizes {
     history: VecDeque<(u32, u64)>,
 }
 
-impl Budget {
+impl ResourceBudget {
     /// Records a publish of `bytes` bytes. 0 means a deletion.
     pub fn record_change(&mut self, day: u32, key: &str, bytes: usize) {
         let sizes = self.configs.entry(key.to_owned()).or_default();
@@ -77,12 +77,12 @@ impl Budget {
 
 /// Daily measurements of disk or memory usage, each with its limit.
 #[derive(Debug, Default)]
-pub struct Gauge {
+pub struct UsageSeries {
     /// Day, value and limit of each measurement.
     readings: Vec<(u32, u64, u64)>,
 }
 
-impl Gauge {
+impl UsageSeries {
     /// Adds a measurement.
     pub fn add(&mut self, day: u32, bytes: u64, limit: u64) {
         self.readings.push((day, bytes, limit));
@@ -137,7 +137,7 @@ mod tests {
 
     #[test]
     fn old_versions_count_until_history_expires() {
-        let mut budget = Budget::default();
+        let mut budget = ResourceBudget::default();
         budget.record_change(1, "a", 1_000);
         budget.record_change(2, "a", 30);
         assert_eq!((budget.live_bytes(), budget.history_bytes(3)), (30, 2_000));
@@ -157,14 +157,14 @@ mod tests {
 
     #[test]
     fn history_is_limited_to_100_changes() {
-        let mut budget = Budget::default();
+        let mut budget = ResourceBudget::default();
         (0..150).for_each(|_| budget.record_change(1, "a", 10));
         assert_eq!(budget.history_bytes(1), 1_000);
     }
 
     #[test]
     fn consecutive_days_over_limit_are_one_violation() {
-        let mut gauge = Gauge::default();
+        let mut gauge = UsageSeries::default();
         gauge.add(1, 150 * MIB, 150 * MIB);
         assert!(gauge.violations().is_empty() && !gauge.is_exceeded());
         for (day, mib) in [(2, 151), (3, 300), (4, 100), (5, 200)] {

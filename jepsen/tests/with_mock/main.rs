@@ -16,7 +16,7 @@ use jepsen::chaos::network::PartitionMethod;
 use jepsen::verdict::{Report, Verdict};
 use jepsen::{chaos, first_starts, kill_all, leader_kill, pause_leader, three_node_example, upgrade};
 use loadtest::process::ScratchDir;
-use loadtest::run::{Plan, VerificationLevel, Workload};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
 
 mod server;
 
@@ -34,9 +34,9 @@ fn main() {
         correct_server_passes_all_scenarios().await;
         lost_acknowledged_writes_are_detected().await;
         upgrade_losing_writes_or_notifications_is_detected().await;
-        applied_rejected_writes_are_detected().await;
+        rejected_but_applied_writes_are_detected().await;
         stale_resumed_leader_is_detected().await;
-        stale_reads_double_applies_blind_cas_and_missed_notifications_are_detected().await;
+        chaos_detects_read_write_cas_and_notification_bugs().await;
         load_is_measured_and_wrong_responses_are_counted().await;
         jepsen::verdict::log_progress("the harness passes the right mock and finds every seeded bug");
     }));
@@ -56,9 +56,9 @@ fn assert_verdict(report: &Report, verdict: Verdict, what: &str) {
     }
 }
 
-async fn leader_kill(bug: &str) -> Report {
+async fn run_leader_kill(bug: &str) -> Report {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
-    let plan = leader_kill::Plan {
+    let plan = leader_kill::LeaderKillPlan {
         nodes: 3,
         count: 2,
         writers: 4,
@@ -72,7 +72,7 @@ async fn leader_kill(bug: &str) -> Report {
         .expect("carried out")
 }
 
-async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
+async fn run_chaos(bug: &str, seed: u64, seconds: u64) -> Report {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
     let (directory, output) = (scratch.path().join("nodes"), scratch.path().join("out"));
     let mut limits = ChaosTimeouts::with_multiplier(10);
@@ -80,7 +80,7 @@ async fn chaos_run(bug: &str, seed: u64, seconds: u64) -> Report {
         // This mock never notifies listeners, so a long timeout is pointless.
         limits.listeners = Duration::from_secs(3);
     }
-    let plan = chaos::Plan {
+    let plan = chaos::ChaosPlan {
         seed,
         duration: Duration::from_secs(seconds),
         nodes: 3,
@@ -131,21 +131,21 @@ async fn correct_server_passes_all_scenarios() {
         .expect("carried out");
     assert_verdict(&report, Verdict::Passed, "kill-all");
     assert_verdict(&run_upgrade("right").await, Verdict::Passed, "upgrade");
-    assert_verdict(&leader_kill("right").await, Verdict::Passed, "leader-kill");
+    assert_verdict(&run_leader_kill("right").await, Verdict::Passed, "leader-kill");
     assert_verdict(&run_pause_leader("right").await, Verdict::Passed, "pause-leader");
     // The run continues until each fault group has occurred and there was enough activity. A slow machine may cause
     // more unknown outcomes than the checker can decide; only then is another seed tried.
-    let mut report = chaos_run("right", 7, 6).await;
+    let mut report = run_chaos("right", 7, 6).await;
     for seed in 8..=10 {
         if report.verdict() == Verdict::Void {
-            report = chaos_run("right", seed, 6).await;
+            report = run_chaos("right", seed, 6).await;
         }
     }
     assert_verdict(&report, Verdict::Passed, "chaos");
 }
 
 /// Repeats `run` until it detects the bug. A buggy mock misbehaves only occasionally, so a single run may miss it.
-async fn assert_detects(what: &str, run: impl AsyncFn(u64) -> Report) {
+async fn assert_bug_detected(what: &str, run: impl AsyncFn(u64) -> Report) {
     const RUNS: u64 = 20;
     for seed in 7..7 + RUNS {
         let report = run(seed).await;
@@ -158,13 +158,13 @@ async fn assert_detects(what: &str, run: impl AsyncFn(u64) -> Report) {
 }
 
 async fn lost_acknowledged_writes_are_detected() {
-    assert_detects("lost acknowledgements", async |_| leader_kill("lost-ack").await).await;
+    assert_bug_detected("lost acknowledgements", async |_| run_leader_kill("lost-ack").await).await;
 }
 
 /// Upgrades from the correct mock to one with the given bug.
 async fn run_upgrade(bug: &str) -> Report {
     let scratch = ScratchDir::new(None, "jepsen-mock").expect("scratch");
-    let plan = upgrade::Plan {
+    let plan = upgrade::UpgradePlan {
         from: mock_binary_path(&scratch, "older"),
         writers: 4,
         clients: 0,
@@ -179,27 +179,27 @@ async fn run_upgrade(bug: &str) -> Report {
 
 async fn upgrade_losing_writes_or_notifications_is_detected() {
     for bug in ["lost-ack", "deaf-listener"] {
-        assert_detects(bug, async |_| run_upgrade(bug).await).await;
+        assert_bug_detected(bug, async |_| run_upgrade(bug).await).await;
     }
 }
 
-async fn applied_rejected_writes_are_detected() {
-    assert_detects("refused writes that happen", async |_| {
-        leader_kill("phantom").await
+async fn rejected_but_applied_writes_are_detected() {
+    assert_bug_detected("refused writes that happen", async |_| {
+        run_leader_kill("phantom").await
     })
     .await;
 }
 
 async fn stale_resumed_leader_is_detected() {
-    assert_detects("stale reads after a pause", async |_| {
+    assert_bug_detected("stale reads after a pause", async |_| {
         run_pause_leader("late-stale").await
     })
     .await;
 }
 
-async fn stale_reads_double_applies_blind_cas_and_missed_notifications_are_detected() {
+async fn chaos_detects_read_write_cas_and_notification_bugs() {
     for bug in ["stale-read", "double-apply", "blind-cas", "deaf-listener"] {
-        assert_detects(bug, async |seed| chaos_run(bug, seed, 4).await).await;
+        assert_bug_detected(bug, async |seed| run_chaos(bug, seed, 4).await).await;
     }
 }
 
@@ -253,8 +253,8 @@ async fn run_load(bug: &str, rate: Option<f64>, duration: Duration) -> loadtest:
     loadtest::run::run(plan).await.expect("carried out")
 }
 
-fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -> Plan {
-    Plan {
+fn load_plan(port: u16, rate: Option<f64>, duration: Duration, pids: Vec<u32>) -> LoadPlan {
+    LoadPlan {
         name: "mock".into(),
         addresses: vec![format!("127.0.0.1:{port}")],
         workload: Workload::Write,

@@ -33,7 +33,7 @@ const LEADER_REGISTER: &str = "leader";
 /// Prefix of a stored value. A value without it means that the register was deleted.
 const VALUE_PREFIX: char = '=';
 
-struct Mock {
+struct MockServer {
     id: u64,
     store: PathBuf,
     bug: String,
@@ -67,7 +67,7 @@ pub(crate) fn serve() {
     )
     .expect("pid");
     let now = std::time::Instant::now();
-    let mock = Arc::new(Mock {
+    let mock = Arc::new(MockServer {
         id,
         store,
         bug,
@@ -87,7 +87,7 @@ pub(crate) fn serve() {
     }
 }
 
-impl Mock {
+impl MockServer {
     fn heartbeat(&self) {
         loop {
             std::thread::sleep(Duration::from_millis(20));

@@ -109,7 +109,7 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
     }
     let mut readers = plan.open_clients(plan.scale_count(200)).await?;
     let (before, large, is_over) = (
-        plan.usage()?,
+        plan.server_usage()?,
         config_query_request("large"),
         AtomicBool::new(false),
     );
@@ -126,7 +126,7 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
                 &send_request(&mut other, &config_query_request("small")).await?,
             )?;
             longest = longest.max(started.elapsed());
-            rss_bytes = rss_bytes.max(plan.usage()?.rss_bytes);
+            rss_bytes = rss_bytes.max(plan.server_usage()?.rss_bytes);
             sleep(POLL_INTERVAL).await;
         }
         anyhow::Ok((longest, rss_bytes))

@@ -9,7 +9,7 @@ use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    BYTES_PER_WATCH, CapacityPlan, Case, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT, WATCHING_CLIENTS,
+    BYTES_PER_WATCH, CapacityPlan, CapacityCase, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT, WATCHING_CLIENTS,
     bytes_per_item, for_each_client, listen, register, send_request,
 };
 use crate::grpc::{SdkClient, parse_success};
@@ -28,8 +28,8 @@ const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 
 /// Measures the memory per listener or subscription. A client's first watch starts its task on the server, so
 /// it counts as per-client overhead.
-pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::Result<LabelledResults> {
-    let are_listeners = case == Case::Listeners;
+pub(super) async fn measure_watch_memory(plan: &CapacityPlan, case: CapacityCase) -> anyhow::Result<LabelledResults> {
+    let are_listeners = case == CapacityCase::Listeners;
     let count = plan.scale_count(WATCHING_CLIENTS);
     let each = plan
         .items_per_owner
@@ -46,17 +46,17 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
         }
         Ok(())
     };
-    let empty = plan.usage()?;
+    let empty = plan.server_usage()?;
     let mut clients = plan.open_clients(count).await?;
     for_each_client(&mut clients, async |client, sdk| watch(client, sdk, 0..1).await).await?;
     sleep(SETTLE_DELAY).await;
-    let connected = plan.usage()?;
+    let connected = plan.server_usage()?;
     for_each_client(&mut clients, async |client, sdk| {
         watch(client, sdk, 1..each).await
     })
     .await?;
     sleep(SETTLE_DELAY).await;
-    let full = plan.usage()?;
+    let full = plan.server_usage()?;
     anyhow::ensure!(
         clients.iter().all(SdkClient::is_usable),
         "the node closed a connection"
@@ -73,14 +73,14 @@ pub(super) async fn measure_watches(plan: &CapacityPlan, case: Case) -> anyhow::
 }
 
 /// Measures the memory per instance, with all instances registered over a few connections.
-pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
+pub(super) async fn measure_instance_memory(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> {
     let each = plan.items_per_owner.unwrap_or(10).clamp(1, 10_000);
     let services = plan.scale_count(10_000_000).div_ceil(each);
     let connections = (services * each)
         .div_ceil(INSTANCES_PER_CONNECTION_MAX)
         .max(super::CONCURRENCY);
     let mut clients = plan.open_clients(connections).await?;
-    let (empty, described) = (plan.usage()?, "m".repeat(plan.metadata_bytes));
+    let (empty, described) = (plan.server_usage()?, "m".repeat(plan.metadata_bytes));
     let (mut reader, count) = (plan.open_client().await?, services * each);
     let filling = async {
         for_each_client(&mut clients, async |client, sdk| {
@@ -98,7 +98,7 @@ pub(super) async fn measure_instances(plan: &CapacityPlan) -> anyhow::Result<Lab
         Ok(())
     };
     let at_rest = max_read_latency_ms(&mut reader, resting).await?;
-    let (full, listed) = (plan.usage()?, instance_count_metric(plan).await?);
+    let (full, listed) = (plan.server_usage()?, instance_count_metric(plan).await?);
     anyhow::ensure!(listed == count as f64, "{listed} of {count} instances are listed");
     // The node caches a response for each service, and later evicts it.
     let reading = for_each_client(&mut clients, async |client, sdk| {

@@ -38,7 +38,7 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
         },
     );
     figures.push(("listeners", (listeners.await? * BATCH_SIZE) as f64));
-    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.server_usage()?.rss_bytes)));
     let subscriptions = fill_until_rejected(
         plan,
         &mut held,
@@ -47,13 +47,13 @@ pub(super) async fn run(plan: &CapacityPlan) -> anyhow::Result<LabelledResults> 
         async |sdk, request| subscribe(sdk, &format!("{padding}-{padding}-{request}")).await,
     );
     figures.push(("subscriptions", subscriptions.await? as f64));
-    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.server_usage()?.rss_bytes)));
     let described = "m".repeat(plan.metadata_bytes);
     let instances = fill_until_rejected(plan, &mut held, 500, "instance limit", async |sdk, request| {
         register(sdk, &format!("service-{request}"), 0..BATCH_SIZE, &described).await
     });
     figures.push(("instances", (instances.await? * BATCH_SIZE) as f64));
-    figures.push(("MiB with them", bytes_to_mib(plan.usage()?.rss_bytes)));
+    figures.push(("MiB with them", bytes_to_mib(plan.server_usage()?.rss_bytes)));
 
     let failure = loop {
         anyhow::ensure!(held.len() < CONNECTIONS_MAX, "no connection was rejected");

@@ -23,8 +23,8 @@ use crate::content::SeededRng;
 use crate::grpc::{ClientOptions, PushHandler, SdkClient, grpc_address, parse_success};
 use crate::lock_ignoring_poison;
 use crate::naming::fanout::{CHANGE_METADATA_KEY, register};
-use crate::naming::{GROUP, instance_number};
-use crate::results::{histogram, record_latency};
+use crate::naming::{GROUP, instance_id_from_ip};
+use crate::results::{latency_histogram, record_latency};
 
 /// Number of services that an application subscribes to, if that many exist.
 const SUBSCRIPTIONS: usize = 30;
@@ -90,7 +90,7 @@ impl Default for PhaseStats {
             lists: 0,
             pushed_lists: 0,
             incomplete_lists: 0,
-            delays: histogram(),
+            delays: latency_histogram(),
             rejections: 0,
             first_rejection: None,
         }
@@ -178,7 +178,7 @@ impl SimulatedApplications {
             .and_then(|(_, service)| service.parse().ok());
         let hosts = list.hosts.iter().filter_map(|host| {
             let version = host.metadata.get(CHANGE_METADATA_KEY)?.parse().ok()?;
-            Some((instance_number(&host.ip)? as usize, version))
+            Some((instance_id_from_ip(&host.ip)? as usize, version))
         });
         let news = service.and_then(|service: usize| {
             let mut known = lock_ignoring_poison(&self.applications[number].subscriptions);

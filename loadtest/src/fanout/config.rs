@@ -12,14 +12,14 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
 use crate::run::{GROUP, resolve_addresses};
 
 /// Measures the time from a config publish until each listener is notified.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
-    let config = Config {
+    wait_for_grpc_ports(&http).await?;
+    let config = ConfigFanoutTarget {
         data_id: format!("load.fanout.{}", std::process::id()),
         publisher: SdkClient::open(grpc_address(http[0]), ignore_pushes()).await?,
     };
@@ -27,12 +27,12 @@ pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
 }
 
 /// The config, and the client that publishes it.
-struct Config {
+struct ConfigFanoutTarget {
     data_id: String,
     publisher: SdkClient,
 }
 
-impl FanoutTarget for Config {
+impl FanoutTarget for ConfigFanoutTarget {
     /// The pause keeps acknowledgements of the last change out of the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
     const CLIENT: ClientOptions = ClientOptions::PLAIN;

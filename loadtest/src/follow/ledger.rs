@@ -37,11 +37,11 @@ pub struct ListStats {
 pub(super) struct LivenessTracker {
     /// Number of instances of a service.
     per_service: u32,
-    state: Mutex<State>,
+    state: Mutex<LivenessState>,
 }
 
 #[derive(Debug)]
-struct State {
+struct LivenessState {
     /// Time since which each application has been running and registered; `None` while it is not running.
     alive: Vec<Option<Instant>>,
     local: ListStats,
@@ -54,7 +54,7 @@ impl LivenessTracker {
     pub(super) fn new(services: u32, per_service: u32) -> LivenessTracker {
         LivenessTracker {
             per_service,
-            state: Mutex::new(State {
+            state: Mutex::new(LivenessState {
                 alive: vec![None; (services * per_service) as usize],
                 local: ListStats::default(),
                 remote: ListStats::default(),
@@ -63,7 +63,7 @@ impl LivenessTracker {
         }
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, LivenessState> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

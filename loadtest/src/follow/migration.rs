@@ -102,7 +102,7 @@ impl fmt::Display for MigrationResults {
 impl MigrationResults {
     /// Returns true if no list was missing a live instance.
     #[must_use]
-    pub fn is_complete(&self) -> bool {
+    pub fn has_no_incomplete_lists(&self) -> bool {
         self.here.incomplete == 0 && self.there.incomplete == 0 && self.whole_seconds <= 30.0
     }
 }
@@ -160,7 +160,7 @@ pub async fn run(plan: &MigrationPlan) -> anyhow::Result<MigrationResults> {
     let sides = here_at.iter().map(|at| (RegistrySide::Local, *at));
     for (side, at) in sides.chain([(RegistrySide::Remote, there_at)]) {
         clients.spawn(run_subscriber(side, at, plan.services, Arc::clone(&ledger)));
-        clients.spawn(run_reader(side, at, plan.services, Arc::clone(&ledger)));
+        clients.spawn(poll_instance_lists(side, at, plan.services, Arc::clone(&ledger)));
     }
     if let Some(here) = &mut here {
         sleep_until(first + half / 2).await;
@@ -302,7 +302,7 @@ async fn run_subscriber(side: RegistrySide, at: SocketAddr, services: u32, ledge
                 side,
                 number,
                 &settled,
-                &InstanceList::from_service_info(info).instances(),
+                &InstanceList::from_service_info(info).instance_ids(),
             );
         }
     });
@@ -338,7 +338,7 @@ async fn connect_and_subscribe(
 }
 
 /// Repeatedly reads the instance lists of all services.
-async fn run_reader(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
+async fn poll_instance_lists(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
     let mut requester = RegistryClient::new(at);
     loop {
         for number in 0..services {

@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::naming::{InstanceList, list_request};
-use crate::peers::{Node, Peer, RunningServer};
+use crate::peers::{ProcessSpec, ServerSpec, RunningServer};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// The API route for sync operations.
@@ -33,11 +33,11 @@ pub struct ServerBinary {
 
 impl ServerBinary {
     /// Returns the launch specification for this server binary.
-    pub(super) fn to_peer(&self, nodes: usize) -> Peer {
+    pub(super) fn to_server_spec(&self, nodes: usize) -> ServerSpec {
         let nodes = (1..=nodes)
-            .map(|number| self.node_description(number, nodes))
+            .map(|number| self.node_spec(number, nodes))
             .collect();
-        Peer {
+        ServerSpec {
             name: if self.is_r_nacos { "r-nacos" } else { "rnacos" }.to_owned(),
             nodes,
             check: VerificationLevel::Content,
@@ -45,7 +45,7 @@ impl ServerBinary {
         }
     }
 
-    fn node_description(&self, number: usize, nodes: usize) -> Node {
+    fn node_spec(&self, number: usize, nodes: usize) -> ProcessSpec {
         let id = number.to_string();
         let mut environment: BTreeMap<String, String> = [
             ("RNACOS_HTTP_PORT", "{http}"),
@@ -71,7 +71,7 @@ impl ServerBinary {
                 set("RNACOS_RAFT_JOIN_ADDR", "127.0.0.1:{grpc.1}");
             }
         }
-        Node {
+        ProcessSpec {
             command: vec![self.path.to_string_lossy().into_owned()],
             environment,
         }
@@ -80,7 +80,7 @@ impl ServerBinary {
     /// Starts the server in its own directory.
     pub(super) async fn start(&self, nodes: usize, dir: &Path) -> anyhow::Result<RunningServer> {
         let dir = dir.join(if self.is_r_nacos { "r-nacos" } else { "rnacos" });
-        RunningServer::start(&self.to_peer(nodes), &dir).await
+        RunningServer::start(&self.to_server_spec(nodes), &dir).await
     }
 }
 
@@ -160,7 +160,7 @@ impl RegistryClient {
         if status != 200 {
             return Ok(None);
         }
-        Ok(Some(InstanceList::parse(&body)?.instances()))
+        Ok(Some(InstanceList::parse(&body)?.instance_ids()))
     }
 
     /// Starts syncing with the other server.

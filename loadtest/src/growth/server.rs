@@ -12,7 +12,7 @@ use tokio::time::timeout;
 use crate::content::{ContentGenerator, SeededRng};
 use crate::http::{Connection, encode_form, write_request};
 use crate::procfs;
-use crate::run::{CONFIGS_PATH, GROUP, Plan, REQUEST_TIMEOUT, data_id, resolve_addresses};
+use crate::run::{CONFIGS_PATH, GROUP, LoadPlan, REQUEST_TIMEOUT, data_id, resolve_addresses};
 use crate::stored_configs::publish;
 
 /// Number of extra configs that the readiness probe has published.
@@ -42,7 +42,7 @@ pub struct GrowingServer {
     /// Name in the report.
     pub name: String,
     /// Load parameters, with one address and one process. `keys` is the final number of configs.
-    pub plan: Plan,
+    pub plan: LoadPlan,
     /// Resident memory of the empty server.
     empty_bytes: u64,
     contents: ContentGenerator,
@@ -72,7 +72,7 @@ pub(super) enum Query {
 
 impl GrowingServer {
     /// Starts tracking an empty server, and records its baseline memory usage.
-    pub fn new(plan: Plan) -> anyhow::Result<Self> {
+    pub fn new(plan: LoadPlan) -> anyhow::Result<Self> {
         let address = *resolve_addresses(&plan.addresses)?
             .first()
             .context("no address specified")?;

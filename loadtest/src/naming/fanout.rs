@@ -14,9 +14,9 @@ use proto::nacos::naming::{
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, InstanceList, REGISTER, Registration, instance_number};
+use super::{GROUP, InstanceList, REGISTER, Registration, instance_id_from_ip};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
 use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
@@ -29,20 +29,20 @@ pub const CHANGE_METADATA_KEY: &str = "change";
 /// changes.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
+    wait_for_grpc_ports(&http).await?;
     // Each run uses a new name, so that leftovers from earlier runs do not matter.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
     let owners = open_instance_connections(&name, &http).await?;
-    measure(plan, &http, Service { name, owners }).await
+    measure(plan, &http, ServiceFanoutTarget { name, owners }).await
 }
 
 /// The service, and a connection for each of its instances. The first instance changes.
-struct Service {
+struct ServiceFanoutTarget {
     name: String,
     owners: Vec<SdkClient>,
 }
 
-impl FanoutTarget for Service {
+impl FanoutTarget for ServiceFanoutTarget {
     /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
     const CLIENT: ClientOptions = ClientOptions::NAMING;
@@ -77,7 +77,7 @@ fn pushed_change_number(push: &Payload) -> Option<u32> {
     let changed = listed
         .hosts
         .iter()
-        .find(|host| instance_number(&host.ip) == Some(0))?;
+        .find(|host| instance_id_from_ip(&host.ip) == Some(0))?;
     changed.metadata.get(CHANGE_METADATA_KEY)?.parse().ok()
 }
 
@@ -123,7 +123,7 @@ async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
-            SdkClient::open_with_options(Service::CLIENT, grpc_address(http[0]), ignore_pushes()),
+            SdkClient::open_with_options(ServiceFanoutTarget::CLIENT, grpc_address(http[0]), ignore_pushes()),
         )
         .await
         .context("connection timed out")??;
@@ -138,7 +138,7 @@ mod tests {
     use proto::nacos::naming::{Instance, ServiceInfo};
 
     use super::*;
-    use crate::naming::ip;
+    use crate::naming::instance_ip;
 
     #[test]
     fn push_matches_only_its_change() {
@@ -146,7 +146,7 @@ mod tests {
             let push = NotifySubscriberRequest {
                 service_info: ServiceInfo {
                     hosts: vec![Instance {
-                        ip: ip(instance).to_string().into(),
+                        ip: instance_ip(instance).to_string().into(),
                         metadata: [(CHANGE_METADATA_KEY.into(), change.to_string().into())].into(),
                         ..Default::default()
                     }],

@@ -14,9 +14,9 @@ use tokio::time::{Instant, sleep, timeout};
 use super::fanout::register;
 use super::heartbeats::HeartbeatClients;
 use super::{InstanceList, list_request};
-use crate::grpc::{SdkClient, ignore_pushes, wait_until_open};
+use crate::grpc::{SdkClient, ignore_pushes, wait_for_grpc_ports};
 use crate::http::Connection;
-use crate::idle_connections::open_many;
+use crate::idle_connections::open_connections;
 use crate::procfs;
 use crate::results::Latency;
 use crate::run::resolve_addresses;
@@ -53,7 +53,7 @@ pub enum RegistrationProtocol {
 
 /// Parameters of the bulk registration test.
 #[derive(Debug, Clone)]
-pub struct FillPlan {
+pub struct BulkRegistrationPlan {
     /// Name of the server, for the report.
     pub name: String,
     /// HTTP `host:port` of each node. If there are several, the last one gets no clients, so that it can be
@@ -75,7 +75,7 @@ pub struct FillPlan {
     pub idle_period: Duration,
 }
 
-impl FillPlan {
+impl BulkRegistrationPlan {
     fn service_for_instance(&self, instance: u32) -> String {
         service_name(instance % self.services.max(1))
     }
@@ -101,7 +101,7 @@ fn service_name(service: u32) -> String {
 
 /// Time, CPU and memory that a server needed to register and hold many instances.
 #[derive(Debug, Clone, Default, Serialize)]
-pub struct FillResults {
+pub struct BulkRegistrationResults {
     /// Name of the server under test.
     pub name: String,
     /// Registration protocol: `http` or `grpc`.
@@ -156,7 +156,7 @@ pub struct RestartResults {
     pub peer_bytes: Option<u64>,
 }
 
-impl fmt::Display for FillResults {
+impl fmt::Display for BulkRegistrationResults {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         writeln!(
             f,
@@ -212,36 +212,36 @@ enum InstanceConnections {
 }
 
 /// A server on which all test instances are still registered.
-pub struct FilledServer {
-    plan: FillPlan,
+pub struct PopulatedServer {
+    plan: BulkRegistrationPlan,
     http: Vec<SocketAddr>,
     owners: InstanceConnections,
     /// Results so far.
-    pub results: FillResults,
+    pub results: BulkRegistrationResults,
 }
 
-impl fmt::Debug for FilledServer {
+impl fmt::Debug for PopulatedServer {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_tuple("Full").field(&self.results).finish()
     }
 }
 
 /// Registers all instances and measures the server. The instances stay registered until the result is dropped.
-pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
+pub async fn register_and_measure(plan: BulkRegistrationPlan) -> anyhow::Result<PopulatedServer> {
     anyhow::ensure!(
         plan.protocol == RegistrationProtocol::Http
             || plan.connections as u32 >= plan.instances.div_ceil(plan.services.max(1)),
         "a connection can register only one instance per service: use more connections"
     );
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
-    let mut results = FillResults {
+    wait_for_grpc_ports(&http).await?;
+    let mut results = BulkRegistrationResults {
         name: plan.name.clone(),
         over: format!("{:?}", plan.protocol).to_lowercase(),
         instances: plan.instances,
         services: plan.services,
         nodes: http.len(),
-        ..FillResults::default()
+        ..BulkRegistrationResults::default()
     };
     let empty = measure_idle(&plan, plan.idle_period.min(plan.settle)).await?;
     let before = procfs::usage(&plan.pids)?;
@@ -253,7 +253,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
 
     let started = Instant::now();
     for address in &http {
-        let swept = wait_until_complete(&plan, *address, started + PROPAGATION_TIMEOUT).await?;
+        let swept = wait_until_all_listed(&plan, *address, started + PROPAGATION_TIMEOUT).await?;
         results.missing += swept.missing;
     }
     results.spread_seconds = started.elapsed().as_secs_f64();
@@ -282,7 +282,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     results.rest_cpu_percent = rest.cpu_percent;
     results.empty_cpu_percent = empty.cpu_percent;
     results.peer_bytes_per_second = rest.peer_bytes_per_second.zip(empty.peer_bytes_per_second);
-    Ok(FilledServer {
+    Ok(PopulatedServer {
         plan,
         http,
         owners,
@@ -290,7 +290,7 @@ pub async fn fill(plan: FillPlan) -> anyhow::Result<FilledServer> {
     })
 }
 
-impl FilledServer {
+impl PopulatedServer {
     /// Observes the last node after `restart` has killed and restarted it, until it has all instances.
     pub async fn measure_restart(
         &mut self,
@@ -300,7 +300,7 @@ impl FilledServer {
         let before = Traffic::measure_between_processes(&self.plan.pids);
         let started = Instant::now();
         self.plan.pids = restart()?;
-        let swept = wait_until_complete(&self.plan, last, started + RELOAD_TIMEOUT).await?;
+        let swept = wait_until_all_listed(&self.plan, last, started + RELOAD_TIMEOUT).await?;
         let traffic = Traffic::measure_between_processes(&self.plan.pids).zip(before);
         self.results.missing += swept.missing;
         self.results.load = Some(RestartResults {
@@ -316,7 +316,7 @@ impl FilledServer {
 
     /// Returns the results, including those of the heartbeats.
     #[must_use]
-    pub fn finish(mut self) -> FillResults {
+    pub fn finish(mut self) -> BulkRegistrationResults {
         if let InstanceConnections::Heartbeats(keepers) = &self.owners {
             let found = keepers.stats();
             self.results.beat_us = Some(Latency::from_histogram(&found.latencies()));
@@ -338,7 +338,7 @@ impl InstanceConnections {
     }
 }
 
-async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Result<InstanceConnections> {
+async fn register_instances(plan: &BulkRegistrationPlan, http: &[SocketAddr]) -> anyhow::Result<InstanceConnections> {
     let for_clients = if http.len() > 1 {
         &http[..http.len() - 1]
     } else {
@@ -354,7 +354,7 @@ async fn register_instances(plan: &FillPlan, http: &[SocketAddr]) -> anyhow::Res
             Ok(InstanceConnections::Heartbeats(keepers))
         }
         RegistrationProtocol::Grpc => {
-            let connections = open_many(plan.connections, for_clients, &|_| ignore_pushes()).await?;
+            let connections = open_connections(plan.connections, for_clients, &|_| ignore_pushes()).await?;
             let mut registering = JoinSet::new();
             for (number, mut sdk) in connections.into_iter().enumerate() {
                 let plan = plan.clone();
@@ -382,7 +382,7 @@ struct IdleUsage {
     peer_bytes_per_second: Option<f64>,
 }
 
-async fn measure_idle(plan: &FillPlan, duration: Duration) -> anyhow::Result<IdleUsage> {
+async fn measure_idle(plan: &BulkRegistrationPlan, duration: Duration) -> anyhow::Result<IdleUsage> {
     let (before, traffic) = (
         procfs::usage(&plan.pids)?,
         Traffic::measure_between_processes(&plan.pids),
@@ -415,8 +415,8 @@ struct ListScanStats {
 }
 
 /// Requests the instance list of every service from the node until it is complete.
-async fn wait_until_complete(
-    plan: &FillPlan,
+async fn wait_until_all_listed(
+    plan: &BulkRegistrationPlan,
     address: SocketAddr,
     deadline: Instant,
 ) -> anyhow::Result<ListScanStats> {
@@ -490,7 +490,7 @@ mod tests {
     #[test]
     fn instances_of_one_service_have_distinct_owners() {
         for (instances, services, connections) in [(100, 10, 10), (103, 10, 11), (1000, 100, 37), (7, 7, 1)] {
-            let plan = FillPlan {
+            let plan = BulkRegistrationPlan {
                 name: String::new(),
                 addresses: Vec::new(),
                 pids: Vec::new(),

@@ -14,10 +14,10 @@ use hdrhistogram::Histogram;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-use super::{Registration, heartbeat_code};
+use super::{Registration, heartbeat_response_code};
 use crate::content::SeededRng;
 use crate::http::Connection;
-use crate::results::{histogram, record_latency};
+use crate::results::{latency_histogram, record_latency};
 
 /// Interval between two heartbeats of an instance, the same as in SDKs.
 pub const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
@@ -51,7 +51,7 @@ impl HeartbeatStats {
             unknown: AtomicU64::new(0),
             failed: AtomicU64::new(0),
             first_failure: Mutex::default(),
-            latencies: Mutex::new(histogram()),
+            latencies: Mutex::new(latency_histogram()),
         }
     }
 
@@ -207,7 +207,7 @@ impl HeartbeatClient {
         let authority = self.address().to_string();
         registration.heartbeat(&mut self.request, &authority);
         let started = Instant::now();
-        match self.exchange().await.map(|body| (heartbeat_code(&body), body)) {
+        match self.exchange().await.map(|body| (heartbeat_response_code(&body), body)) {
             Ok((Some(10200), _)) => {
                 self.stats.beats.fetch_add(1, Ordering::Relaxed);
                 record_latency(&mut self.stats.latencies(), started.elapsed());

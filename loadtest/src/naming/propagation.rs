@@ -18,10 +18,10 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
-use super::{InstanceList, Registration, instance_number, list_request};
-use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
+use super::{InstanceList, Registration, instance_id_from_ip, list_request};
+use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
 use crate::http::Connection;
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::resolve_addresses;
 use crate::stored_configs::join_all;
 
@@ -120,7 +120,7 @@ impl Node {
                 return;
             };
             for host in &notify.service_info.hosts {
-                if let Some(instance) = instance_number(&host.ip) {
+                if let Some(instance) = instance_id_from_ip(&host.ip) {
                     // If the queue is full, the result reports the registration as missing.
                     let _ = sender.try_send((at, instance));
                 }
@@ -146,7 +146,7 @@ impl Node {
                 .context("list")??;
             if response.status == 200
                 && InstanceList::parse(response.body)?
-                    .instances()
+                    .instance_ids()
                     .contains(&instance)
             {
                 return Ok(Some(Instant::now()));
@@ -178,7 +178,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
         addresses.len() > 1,
         "measuring propagation requires at least two nodes"
     );
-    wait_until_open(&addresses).await?;
+    wait_for_grpc_ports(&addresses).await?;
     let mut nodes = Vec::new();
     for address in &addresses {
         let node = timeout(PROPAGATION_TIMEOUT, Node::open(*address))
@@ -186,7 +186,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
             .context("connection timed out")??;
         nodes.push(node);
     }
-    let new = || [histogram(), histogram()];
+    let new = || [latency_histogram(), latency_histogram()];
     let (mut acknowledged, mut listed, mut reported) = (new(), new(), new());
     let mut missing = (0, 0);
     for instance in 0..plan.registrations {

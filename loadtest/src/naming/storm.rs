@@ -19,10 +19,10 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::InstanceList;
 use super::fanout::{register, subscribe};
-use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_until_open};
-use crate::idle_connections::open_many;
+use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
+use crate::idle_connections::open_connections;
 use crate::procfs;
-use crate::results::{Latency, histogram, record_latency};
+use crate::results::{Latency, latency_histogram, record_latency};
 use crate::run::resolve_addresses;
 
 /// Maximum time to open a connection and register over it.
@@ -42,7 +42,7 @@ const CONCURRENT_RESTARTS_MAX: usize = 64;
 
 /// Parameters of the rolling restart measurement.
 #[derive(Debug, Clone)]
-pub struct StormPlan {
+pub struct RollingRestartPlan {
     /// Name of the server, for the report.
     pub name: String,
     /// HTTP `host:port` of each node. The connections are distributed over all nodes.
@@ -203,19 +203,19 @@ fn count_pushed_instances(push: &Payload, from: u32) -> u64 {
     let Ok(notify) = push.read::<NotifySubscriberRequest<'_>>() else {
         return 0;
     };
-    let instances = InstanceList::from_service_info(notify.service_info).instances();
+    let instances = InstanceList::from_service_info(notify.service_info).instance_ids();
     instances.iter().filter(|instance| **instance >= from).count() as u64
 }
 
 /// Restarts all instances, and measures the pushes that subscribers receive.
-pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
+pub async fn run(plan: &RollingRestartPlan) -> anyhow::Result<RollingRestartResults> {
     let http = resolve_addresses(&plan.addresses)?;
-    wait_until_open(&http).await?;
+    wait_for_grpc_ports(&http).await?;
     let service = format!("load.storm.{}", std::process::id());
     let board = Arc::new(PushTracker::new(plan.clients));
     let mut owners: VecDeque<(u32, SdkClient)> = VecDeque::new();
     for (instance, mut sdk) in
-        (0..).zip(open_many(plan.instances as usize, &http, &|_| ignore_pushes()).await?)
+        (0..).zip(open_connections(plan.instances as usize, &http, &|_| ignore_pushes()).await?)
     {
         register(&mut sdk, &service, instance, &[]).await?;
         owners.push_back((instance, sdk));
@@ -224,7 +224,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
         let board = Arc::clone(&board);
         Arc::new(move |push: &Payload| board.record_push(client, push))
     };
-    let mut clients = open_many(plan.clients, &http, &on_push).await?;
+    let mut clients = open_connections(plan.clients, &http, &on_push).await?;
     for client in &mut clients {
         subscribe(client, &service).await?;
     }
@@ -236,7 +236,7 @@ pub async fn run(plan: &StormPlan) -> anyhow::Result<RollingRestartResults> {
     let restarted = restart_all(plan, &http, &service, owners).await?;
     let seconds = started.elapsed().as_secs_f64();
     let last_us = board.now_us();
-    let mut settled = histogram();
+    let mut settled = latency_histogram();
     let mut waiting: Vec<usize> = (0..plan.clients).collect();
     let deadline = Instant::now() + CONVERGENCE_TIMEOUT;
     while !waiting.is_empty() && Instant::now() < deadline {
@@ -296,7 +296,7 @@ async fn wait_until_pushes_stop(board: &PushTracker) {
 
 /// Restarts each instance at its scheduled time, and returns the new connections.
 async fn restart_all(
-    plan: &StormPlan,
+    plan: &RollingRestartPlan,
     http: &[SocketAddr],
     service: &str,
     mut owners: VecDeque<(u32, SdkClient)>,
@@ -339,11 +339,11 @@ mod tests {
     use proto::nacos::naming::{Instance, ServiceInfo};
 
     use super::*;
-    use crate::naming::ip;
+    use crate::naming::instance_ip;
 
     fn push_payload(instances: &[u32]) -> Payload {
         let instance = |number: &u32| Instance {
-            ip: ip(*number).to_string().into(),
+            ip: instance_ip(*number).to_string().into(),
             ..Default::default()
         };
         let push = NotifySubscriberRequest {

@@ -11,12 +11,12 @@ use proto::nacos::Payload;
 use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_code, list_request};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_until_open};
+use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_response_code, list_request};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
 use crate::http::Connection;
-use crate::results::Errors;
+use crate::results::ErrorCounts;
 use crate::run::{
-    CATCH_UP_TIMEOUT, OperationError, Plan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
+    CATCH_UP_TIMEOUT, OperationError, LoadPlan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
     classify_call_error,
 };
 use crate::stored_configs::join_all;
@@ -46,7 +46,7 @@ pub(crate) struct InstanceLayout {
 }
 
 impl InstanceLayout {
-    pub(crate) fn new(plan: &Plan) -> Self {
+    pub(crate) fn new(plan: &LoadPlan) -> Self {
         let connections = u32::try_from(plan.connections.max(1)).unwrap_or(u32::MAX);
         let groups = connections.div_ceil(INSTANCES_PER_SERVICE);
         Self {
@@ -74,7 +74,7 @@ impl InstanceLayout {
     }
 
     /// Number of services that are filled before the run, with `keys` instances in total.
-    fn service_count(plan: &Plan) -> u32 {
+    fn service_count(plan: &LoadPlan) -> u32 {
         plan.keys.div_ceil(INSTANCES_PER_SERVICE).max(1)
     }
 }
@@ -97,7 +97,7 @@ pub(crate) struct NamingClientState {
 }
 
 impl NamingClientState {
-    pub(crate) fn new(plan: &Plan, number: usize, authority: &str) -> Self {
+    pub(crate) fn new(plan: &LoadPlan, number: usize, authority: &str) -> Self {
         Self {
             layout: InstanceLayout::new(plan),
             workload: plan.workload,
@@ -142,7 +142,7 @@ impl NamingClientState {
         let response = connection.exchange(&self.request).await?;
         let right = match self.workload {
             Workload::Register => response.body == b"ok",
-            Workload::Beat => heartbeat_code(response.body) == Some(10200),
+            Workload::Beat => heartbeat_response_code(response.body) == Some(10200),
             _ => is_correct_list_response(&mut self.seen, self.check, service, response.body),
         };
         check_response(response.status, response.body, right)?;
@@ -237,7 +237,7 @@ fn is_correct_list_response(
 fn is_expected_list(check: VerificationLevel, service: u32, listed: &InstanceList<'_>) -> bool {
     match check {
         VerificationLevel::Content => listed
-            .instances()
+            .instance_ids()
             .into_iter()
             .eq(InstanceLayout::prefilled_instances(service)),
         VerificationLevel::Length => listed.hosts.len() == INSTANCES_PER_SERVICE as usize,
@@ -252,7 +252,7 @@ pub(crate) struct PrefilledInstances {
 
 /// Registers the instances for the heartbeats or list queries of the run, and waits until every address has them.
 pub(crate) async fn prefill_instances(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
 ) -> anyhow::Result<PrefilledInstances> {
     let layout = InstanceLayout::new(plan);
@@ -278,7 +278,7 @@ pub(crate) async fn prefill_instances(
         )
         .await?;
     } else {
-        wait_until_open(addresses).await?;
+        wait_for_grpc_ports(addresses).await?;
         for host in 0..INSTANCES_PER_SERVICE {
             let address = grpc_address(addresses[host as usize % addresses.len()]);
             let mut sdk = timeout(
@@ -312,10 +312,10 @@ pub(crate) async fn prefill_instances(
 
 /// Checks on every address that the acknowledged instances of a run exist.
 pub(crate) async fn verify_registrations(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     parts: impl Iterator<Item = &NamingClientState>,
-) -> anyhow::Result<Errors> {
+) -> anyhow::Result<ErrorCounts> {
     let started = Instant::now();
     let mut expected: HashMap<u32, Vec<u32>> = HashMap::new();
     for (at, service, instance) in parts.flat_map(NamingClientState::acknowledged_registrations) {
@@ -343,8 +343,8 @@ async fn wait_until_listed(
     layout: &InstanceLayout,
     addresses: &[SocketAddr],
     expected: Vec<(u32, Vec<u32>)>,
-) -> anyhow::Result<Errors> {
-    let mut errors = Errors::default();
+) -> anyhow::Result<ErrorCounts> {
+    let mut errors = ErrorCounts::default();
     for address in addresses {
         let expected = &expected;
         let missing = (0..SETUP_CONCURRENCY).map(|helper| async move {
@@ -358,7 +358,7 @@ async fn wait_until_listed(
                         .await
                         .context("the verification request timed out")??;
                     let found = match response.status {
-                        200 => InstanceList::parse(response.body)?.instances(),
+                        200 => InstanceList::parse(response.body)?.instance_ids(),
                         _ => Vec::new(),
                     };
                     let lost: Vec<u32> = instances
@@ -392,7 +392,7 @@ async fn wait_until_listed(
 /// Removes the instances that a run registered over HTTP, so that they do not expire during the next run. Those
 /// registered over gRPC are removed when their connections close; this function waits for that.
 pub(crate) async fn remove_registered_instances(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     parts: Vec<NamingClientState>,
 ) -> anyhow::Result<()> {
@@ -419,7 +419,7 @@ pub(crate) async fn remove_registered_instances(
 }
 
 async fn deregister_all(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     parts: &[NamingClientState],
 ) -> anyhow::Result<()> {
@@ -451,7 +451,7 @@ async fn deregister_all(
 
 /// Waits until the last services of a gRPC run are empty. The wait is not part of the results.
 async fn wait_until_deregistered(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     parts: &[NamingClientState],
 ) -> anyhow::Result<()> {
@@ -481,7 +481,7 @@ async fn wait_until_deregistered(
 
 /// Sends one request for each instance of the filled services. Each must return 200.
 async fn send_for_each_instance(
-    plan: &Plan,
+    plan: &LoadPlan,
     addresses: &[SocketAddr],
     services: u32,
     write: impl Fn(&InstanceLayout, u32, u32, &mut Vec<u8>, &str),
@@ -515,12 +515,12 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::naming::list_json;
+    use crate::naming::instance_list_json;
 
     #[test]
     fn new_instances_are_unique_with_one_per_connection_and_service() {
         for connections in [1_usize, 5, 10, 11, 32, 256] {
-            let plan = Plan::for_test(Workload::Register, connections, 100);
+            let plan = LoadPlan::for_test(Workload::Register, connections, 100);
             let layout = InstanceLayout::new(&plan);
             let mut all = BTreeSet::new();
             for connection in 0..u32::try_from(connections).expect("small") {
@@ -537,7 +537,7 @@ mod tests {
     #[test]
     fn list_with_missing_or_unexpected_instance_is_rejected() {
         let mut seen = HashMap::new();
-        let right = list_json("s", InstanceLayout::prefilled_instances(3));
+        let right = instance_list_json("s", InstanceLayout::prefilled_instances(3));
         for _ in 0..2 {
             assert!(is_correct_list_response(
                 &mut seen,
@@ -546,14 +546,14 @@ mod tests {
                 right.as_bytes()
             ));
         }
-        let short = list_json("s", InstanceLayout::prefilled_instances(3).skip(1));
+        let short = instance_list_json("s", InstanceLayout::prefilled_instances(3).skip(1));
         assert!(!is_correct_list_response(
             &mut seen,
             VerificationLevel::Content,
             3,
             short.as_bytes()
         ));
-        let stranger = list_json("s", InstanceLayout::prefilled_instances(3).skip(1).chain([99]));
+        let stranger = instance_list_json("s", InstanceLayout::prefilled_instances(3).skip(1).chain([99]));
         assert!(!is_correct_list_response(
             &mut seen,
             VerificationLevel::Content,
@@ -585,7 +585,7 @@ mod tests {
             }
         };
         let part = |work, check| {
-            let mut plan = Plan::for_test(work, 32, 100);
+            let mut plan = LoadPlan::for_test(work, 32, 100);
             plan.check = check;
             NamingClientState::new(&plan, 3, &address.to_string())
         };

@@ -4,7 +4,7 @@ use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_separators;
 use super::{ReportOptions, progress};
-use crate::company::{self, Phase, WorkdayPlan, WorkdayResults};
+use crate::company::{self, PhaseResults, SimulationPlan, SimulationResults};
 use crate::peers::RunningServer;
 
 pub(super) const STARTUP_TIME: &str = "startup: time until every list is correct";
@@ -34,13 +34,13 @@ pub(super) async fn measure(
                 continue;
             }
             let outcome = run(options, servers.activate_fresh(topology, server).await?, size).await;
-            let Some(WorkdayResults { phases, .. }) = results.accept(server, round, &table, outcome) else {
+            let Some(SimulationResults { phases, .. }) = results.accept(server, round, &table, outcome) else {
                 continue;
             };
             for sample in phases.iter().flat_map(samples) {
                 results.record(&table, server, round, sample);
             }
-            let total = |count: fn(&Phase) -> u64| phases.iter().map(count).sum();
+            let total = |count: fn(&PhaseResults) -> u64| phases.iter().map(count).sum();
             results.note_count(server, round, "rejected requests", total(|phase| phase.refusals));
             results.note_count(
                 server,
@@ -84,8 +84,8 @@ async fn run(
     options: &ReportOptions,
     server: &mut RunningServer,
     applications: usize,
-) -> anyhow::Result<WorkdayResults> {
-    let plan = WorkdayPlan {
+) -> anyhow::Result<SimulationResults> {
+    let plan = SimulationPlan {
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
         pids: server.pids(),
@@ -103,7 +103,7 @@ async fn run(
 }
 
 /// Returns the figures of a phase. After a timeout they would cover only part of the work, so all count as timeouts.
-fn samples(phase: &Phase) -> Vec<Sample<'static>> {
+fn samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
     let value = |value: f64| phase.right_after_s.map(|_| value);
     let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));
     match phase.name {

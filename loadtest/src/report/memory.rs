@@ -11,10 +11,10 @@ use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_separators;
 use super::{ReportOptions, operations, progress};
-use crate::capacity::{self, CapacityPlan, Case};
-use crate::naming::fill::{FillPlan, RegistrationProtocol, fill};
+use crate::capacity::{self, CapacityPlan, CapacityCase};
+use crate::naming::fill::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
 use crate::peers::RunningServer;
-use crate::run::{Plan, Workload};
+use crate::run::{LoadPlan, Workload};
 use crate::{footprint, procfs};
 
 const LISTENERS_PER_CLIENT: usize = 100;
@@ -59,7 +59,7 @@ pub(super) async fn measure(
 }
 
 async fn configs(options: &ReportOptions, server: &RunningServer) -> anyhow::Result<Vec<Sample<'static>>> {
-    let plan = Plan {
+    let plan = LoadPlan {
         keys: options.memory_items as u32,
         ..operations::plan(server, Workload::Read, Duration::ZERO, 0)
     };
@@ -79,7 +79,7 @@ async fn configs(options: &ReportOptions, server: &RunningServer) -> anyhow::Res
 
 async fn instances(options: &ReportOptions, server: &RunningServer) -> anyhow::Result<Vec<Sample<'static>>> {
     let instances = options.memory_items as u32;
-    let plan = FillPlan {
+    let plan = BulkRegistrationPlan {
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
         pids: server.pids(),
@@ -90,7 +90,7 @@ async fn instances(options: &ReportOptions, server: &RunningServer) -> anyhow::R
         settle: options.settle,
         idle_period: Duration::ZERO,
     };
-    let full = fill(plan).await?.finish();
+    let full = register_and_measure(plan).await?.finish();
     anyhow::ensure!(
         full.missing == 0,
         "instances that were not listed: {}",
@@ -109,7 +109,7 @@ async fn listeners(options: &ReportOptions, server: &RunningServer) -> anyhow::R
         metadata_bytes: 0,
         offers_gzip: false,
     };
-    let figures = capacity::run(Case::Listeners, &plan).await?.figures;
+    let figures = capacity::run(CapacityCase::Listeners, &plan).await?.figures;
     let figure = |label| {
         let found = figures.iter().find(|(name, _)| *name == label);
         found

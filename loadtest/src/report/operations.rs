@@ -7,7 +7,7 @@ use super::servers::{Servers, Topology};
 use super::{ReportOptions, progress};
 use crate::peers::RunningServer;
 use crate::procfs::wait_until_idle;
-use crate::run::{Plan, Workload, run};
+use crate::run::{LoadPlan, Workload, run};
 use crate::statistics::is_steady;
 
 pub(super) const PUBLISH: &str = "publish over HTTP";
@@ -100,7 +100,7 @@ pub(super) async fn measure(
 async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> bool {
     let mut rates = Vec::new();
     for sample in 0..limit.div_duration_f64(WARM_UP_SAMPLE).ceil() as u64 {
-        let plan = Plan {
+        let plan = LoadPlan {
             // Each sample first creates its keys, which is slow on Nacos.
             keys: 100,
             seed: u64::from(u32::MAX) - sample,
@@ -123,8 +123,8 @@ async fn warm_up(server: &RunningServer, work: Workload, limit: Duration) -> boo
     is_steady(&rates)
 }
 
-pub(super) fn plan(server: &RunningServer, workload: Workload, duration: Duration, round: usize) -> Plan {
-    Plan {
+pub(super) fn plan(server: &RunningServer, workload: Workload, duration: Duration, round: usize) -> LoadPlan {
+    LoadPlan {
         name: server.peer.name.clone(),
         addresses: server.addresses.clone(),
         workload,

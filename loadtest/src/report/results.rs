@@ -182,7 +182,7 @@ impl SectionResults {
 impl Row {
     /// Summarizes a server's rounds. A timeout counts as infinite, so that it cannot improve the median.
     pub(super) fn summary(&self, server: Server) -> Option<Summary> {
-        Summary::of(
+        Summary::from_values(
             self.samples
                 .get(&server)?
                 .values()
@@ -195,7 +195,7 @@ impl Row {
         let ratios = ours
             .iter()
             .filter_map(|(round, value)| Some((*value)? / (*theirs.get(round)?)?));
-        let Summary { min, median, max, .. } = Summary::of(ratios.filter(|ratio| ratio.is_finite()))?;
+        let Summary { min, median, max, .. } = Summary::from_values(ratios.filter(|ratio| ratio.is_finite()))?;
         Some(Ratio {
             table: self.table.clone(),
             label: self.label.clone(),

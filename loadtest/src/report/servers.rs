@@ -15,7 +15,7 @@ use super::ReportOptions;
 use super::results::Server;
 use crate::compare::Comparison;
 use crate::http::{Connection, write_request};
-use crate::peers::{Peer, RunningServer};
+use crate::peers::{ServerSpec, RunningServer};
 use crate::process::ScratchDir;
 use crate::procfs::wait_until_idle;
 use crate::run::REQUEST_TIMEOUT;
@@ -31,7 +31,7 @@ pub(super) enum Topology {
 }
 
 pub(super) struct Servers {
-    peers: BTreeMap<(Topology, Server), Peer>,
+    peers: BTreeMap<(Topology, Server), ServerSpec>,
     running: BTreeMap<Server, (RunningServer, ScratchDir)>,
     nacos_version: Option<String>,
 }
@@ -149,10 +149,10 @@ impl Servers {
 }
 
 /// Reads a server's description from a comparison file, and replaces its installation path.
-fn load_peer(file: &str, name: &str, server: Server, path: &Path) -> anyhow::Result<Peer> {
+fn load_peer(file: &str, name: &str, server: Server, path: &Path) -> anyhow::Result<ServerSpec> {
     let mut comparison = Comparison::load(&Path::new("loadtest/compare").join(file))
         .context("run this command in the root of the repository")?;
-    comparison.retain_peers(&[name.to_owned()])?;
+    comparison.retain_servers(&[name.to_owned()])?;
     let mut peer = comparison.peers.swap_remove(0);
     peer.name = server.to_string();
     for node in &mut peer.nodes {

@@ -72,9 +72,9 @@ impl<'de> de::Deserialize<'de> for FieldName<'de> {
 }
 
 /// Reads a string, and also accepts numbers and booleans.
-struct TextReader<'x, 'a>(&'x mut Text<'a>);
+struct LenientStringVisitor<'x, 'a>(&'x mut Text<'a>);
 
-impl<'de: 'a, 'a> Visitor<'de> for TextReader<'_, 'a> {
+impl<'de: 'a, 'a> Visitor<'de> for LenientStringVisitor<'_, 'a> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -111,7 +111,7 @@ impl<'de: 'a, 'a> Visitor<'de> for TextReader<'_, 'a> {
 
 impl<'de: 'a, 'a> Field<'de> for Text<'a> {
     fn read<D: Deserializer<'de>>(&mut self, json: D) -> Result<(), D::Error> {
-        json.deserialize_any(TextReader(self))
+        json.deserialize_any(LenientStringVisitor(self))
     }
 }
 
@@ -186,9 +186,9 @@ impl WritableField for Json<'_> {
 }
 
 /// Reads an integer, and also accepts strings and numbers with a decimal point.
-struct IntReader<'x, T>(&'x mut T);
+struct LenientIntVisitor<'x, T>(&'x mut T);
 
-impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
+impl<T: TryFrom<i64>> Visitor<'_> for LenientIntVisitor<'_, T> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -230,9 +230,9 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
 }
 
 /// Reads a number, and also accepts strings. The result is never infinite or NaN, since JSON cannot represent these.
-struct FloatReader<'x>(&'x mut f64);
+struct LenientFloatVisitor<'x>(&'x mut f64);
 
-impl Visitor<'_> for FloatReader<'_> {
+impl Visitor<'_> for LenientFloatVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -270,9 +270,9 @@ impl Visitor<'_> for FloatReader<'_> {
 }
 
 /// Reads a boolean, and also accepts strings, 0 and 1.
-struct BoolReader<'x>(&'x mut bool);
+struct LenientBoolVisitor<'x>(&'x mut bool);
 
-impl Visitor<'_> for BoolReader<'_> {
+impl Visitor<'_> for LenientBoolVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -322,10 +322,10 @@ macro_rules! scalars {
 }
 
 scalars! {
-    i32: IntReader, 11;
-    i64: IntReader, 20;
-    f64: FloatReader, 24;
-    bool: BoolReader, 5;
+    i32: LenientIntVisitor, 11;
+    i64: LenientIntVisitor, 20;
+    f64: LenientFloatVisitor, 24;
+    bool: LenientBoolVisitor, 5;
 }
 
 /// Reads any JSON value and keeps it unchanged.

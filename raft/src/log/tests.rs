@@ -48,9 +48,9 @@ fn random_below(rng: &mut ChaCha8Rng, end: u64) -> u64 {
 }
 
 fn assert_log_matches_model(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
-    assert_eq!(log.base(), model.base);
+    assert_eq!(log.compaction_point(), model.base);
     assert_eq!(log.last(), model.last());
-    assert_eq!(log.durable(), model.durable);
+    assert_eq!(log.durable_index(), model.durable);
     let (first, last) = (model.base.id.index.0, model.last().index.0);
     for index in first.saturating_sub(2)..last + 3 {
         assert_eq!(
@@ -70,7 +70,7 @@ fn assert_log_matches_model(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
             "agreeable for {asked:?}"
         );
     }
-    let cached = log.first_cached();
+    let cached = log.first_cached_index();
     assert!(
         cached.0 <= model.durable.0 + 1,
         "an entry that is not durable left the cache"
@@ -208,8 +208,8 @@ fn write_completion_of_overwritten_entry_is_ignored() {
     let second = writes.submit(None, Index(5));
     writes.truncate_from(Index(5));
     let third = writes.submit(None, Index(6));
-    assert_eq!(writes.confirm(first), Some(Index(4)));
-    assert_eq!(writes.confirm(second), Some(Index(4)));
-    assert_eq!(writes.confirm(third), Some(Index(6)));
-    assert_eq!(writes.confirm(third), None);
+    assert_eq!(writes.mark_persisted(first), Some(Index(4)));
+    assert_eq!(writes.mark_persisted(second), Some(Index(4)));
+    assert_eq!(writes.mark_persisted(third), Some(Index(6)));
+    assert_eq!(writes.mark_persisted(third), None);
 }

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use raft::{
     Body, Boot, Config, Configuration, Effects, Entry, EntryKind, HardState, Identity, Incarnation, Index,
     Input, LoadRequest, LoadResult, LoadTarget, LogBase, Member, Message, NodeId, Persist, Proposal,
-    ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Term,
+    ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotTask, Term,
 };
 
 /// Contents of a node's disk.
@@ -341,15 +341,15 @@ impl Cluster {
         count
     }
 
-    fn run_snapshot_work(&mut self, id: NodeId, work: SnapshotWork) {
+    fn run_snapshot_work(&mut self, id: NodeId, work: SnapshotTask) {
         let node = self.nodes.get_mut(&id).unwrap();
         let done = match work {
-            SnapshotWork::Create { .. } => {
+            SnapshotTask::Create { .. } => {
                 let (meta, file) = create_snapshot(&node.disk, &node.raft);
                 node.disk.snapshot = Some((meta.clone(), file));
                 Input::SnapshotCreated(Some(meta))
             }
-            SnapshotWork::Install(meta) => {
+            SnapshotTask::Install(meta) => {
                 let (held, file) = node.disk.snapshot.clone().unwrap();
                 assert_eq!(held, meta);
                 node.disk.state = read_snapshot(&file);
@@ -601,10 +601,10 @@ pub(crate) fn describe_effects(effects: &Effects) -> Vec<String> {
         });
     }
     match &effects.snapshot {
-        Some(SnapshotWork::Create { at_least }) => {
+        Some(SnapshotTask::Create { at_least }) => {
             lines.push(format!("makes a snapshot at {at_least} or later"))
         }
-        Some(SnapshotWork::Install(meta)) => lines.push(format!("installs snapshot {}", meta.last.index)),
+        Some(SnapshotTask::Install(meta)) => lines.push(format!("installs snapshot {}", meta.last.index)),
         None => {}
     }
     lines

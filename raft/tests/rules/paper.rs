@@ -47,7 +47,7 @@ impl NodeUnderTest {
             1,
             Body::AppendReply(AppendReply::Accepted { matched: Index(1) }),
         );
-        lone.take_sent();
+        lone.take_sent_messages();
         lone
     }
 
@@ -103,7 +103,7 @@ impl NodeUnderTest {
     }
 
     /// Messages that the node has sent since the last call.
-    fn take_sent(&mut self) -> Vec<(u64, Body)> {
+    fn take_sent_messages(&mut self) -> Vec<(u64, Body)> {
         self.cluster
             .network
             .drain(..)
@@ -148,7 +148,7 @@ fn entry_id(term: u64, index: u64) -> EntryId {
 }
 
 /// Checksum-chained no-op entries with these terms, starting at index 1.
-fn entries(terms: &[u64]) -> Vec<Entry> {
+fn entries_with_terms(terms: &[u64]) -> Vec<Entry> {
     let mut previous = Checksum(0);
     let mut created = Vec::new();
     for (index, term) in (1..).zip(terms) {
@@ -166,7 +166,7 @@ fn entries(terms: &[u64]) -> Vec<Entry> {
 
 /// An append request for a log with these terms, without its first `skip` entries.
 fn append_request(terms: &[u64], skip: usize, commit: u64) -> Body {
-    let all = entries(terms);
+    let all = entries_with_terms(terms);
     let previous = if skip == 0 {
         EntryId::default()
     } else {

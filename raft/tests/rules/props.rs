@@ -8,7 +8,7 @@ use raft::{
     AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
     EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member, Message, NodeId,
     Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
-    SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest, VoteTally,
+    SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest, VoteTally,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};
@@ -286,7 +286,7 @@ fn random_body(rng: &mut SeededRng, term: Term) -> Body {
         }
         15 => match rng.next_below(4) {
             0 => Body::TimeoutNow,
-            1 => Body::Cleared(SuspicionCleared {
+            1 => Body::Cleared(DataLossRepaired {
                 suspicion: Boot(rng.next_boundary_biased()),
                 boot: Boot(rng.next_boundary_biased()),
             }),

@@ -11,7 +11,7 @@ use super::invariants::{CheckResult, Violation};
 use super::world::{SimOptions, World};
 
 /// Parameters of a batch of simulation runs.
-pub(crate) struct Batch {
+pub(crate) struct SeedBatch {
     pub(crate) first: u64,
     pub(crate) seeds: u64,
     pub(crate) steps: u64,
@@ -89,7 +89,7 @@ fn suppress_panic_output(quiet: bool) {
     PANIC_OUTPUT_SUPPRESSED.set(quiet);
 }
 
-fn run(batch: &Batch, wish: SimOptions) -> BatchSummary {
+fn run(batch: &SeedBatch, wish: SimOptions) -> BatchSummary {
     let next = AtomicU64::new(0);
     let stop = AtomicBool::new(false);
     let summary = Mutex::new(BatchSummary {
@@ -127,7 +127,7 @@ fn run(batch: &Batch, wish: SimOptions) -> BatchSummary {
 }
 
 /// Runs a batch of simulations that must pass, and prints its statistics.
-pub(crate) fn assert_batch_passes(name: &str, batch: &Batch) {
+pub(crate) fn assert_batch_passes(name: &str, batch: &SeedBatch) {
     let start = Instant::now();
     let summary = run(batch, SimOptions::default());
     let seconds = start.elapsed().as_secs_f64();
@@ -171,7 +171,7 @@ pub(crate) fn assert_bug_detected(name: &str, wish: SimOptions, seeds: u64, step
     let hook = std::panic::take_hook();
     std::panic::set_hook(Box::new(|_| {}));
     let summary = run(
-        &Batch {
+        &SeedBatch {
             first: 0,
             seeds,
             steps,

@@ -9,16 +9,16 @@ pub(crate) enum SimBug {
     /// Injected bug: the log is reset to a snapshot whose file is not on the disk yet (hazard R15).
     ResetBeforeSnapshot,
     /// Injected bug: the applied index is not written atomically with the effects of the applied entries (hazard R16).
-    AppliedIndexApart,
+    AppliedIndexNotAtomic,
     /// Injected bug: a repeated operation is applied again (hazard R17).
     NoDedup,
     /// Injected bug: a wiped node keeps its previous incarnation (hazard R30).
     WipeKeepsIncarnation,
     /// Injected bug: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again
     /// (hazard R43).
-    SuspicionEndsAtMark,
+    DataLossFlagClearedEarly,
     /// Injected bug: the recorded fsync position is not lowered before a truncation below it (hazard R44).
-    MarkNotLowered,
+    CheckpointNotLowered,
     /// Injected bug: deduplication treats all operation sequence numbers below the highest one as already applied
     /// (hazard R48).
     DedupByHighest,
@@ -26,9 +26,9 @@ pub(crate) enum SimBug {
     /// (hazard R48).
     SessionReused,
     /// Injected bug: a bootstrap node with an empty disk creates a second cluster next to the running one (hazard R50).
-    FoundsTwice,
+    BootstrapsTwice,
     /// Injected bug: the data loss flag does not survive a restart (hazard R51).
-    SuspicionForgotten,
+    DataLossFlagNotPersisted,
     /// Injected bug: data in the page cache is treated as durable after a failed sync (hazard R52).
     CacheTrusted,
 }
@@ -37,15 +37,15 @@ impl SimBug {
     pub(crate) const ALL: [SimBug; 12] = [
         SimBug::SendsBeforeSync,
         SimBug::ResetBeforeSnapshot,
-        SimBug::AppliedIndexApart,
+        SimBug::AppliedIndexNotAtomic,
         SimBug::NoDedup,
         SimBug::WipeKeepsIncarnation,
-        SimBug::SuspicionEndsAtMark,
-        SimBug::MarkNotLowered,
+        SimBug::DataLossFlagClearedEarly,
+        SimBug::CheckpointNotLowered,
         SimBug::DedupByHighest,
         SimBug::SessionReused,
-        SimBug::FoundsTwice,
-        SimBug::SuspicionForgotten,
+        SimBug::BootstrapsTwice,
+        SimBug::DataLossFlagNotPersisted,
         SimBug::CacheTrusted,
     ];
 }

@@ -231,7 +231,7 @@ impl Disk {
         }
         let count = self.queue.len().min(fold_max);
         self.inflight_write = Some(InflightWrite { count, fails });
-        if self.bug != Some(SimBug::MarkNotLowered) {
+        if self.bug != Some(SimBug::CheckpointNotLowered) {
             self.lower_synced_position(count);
         }
         true
@@ -325,7 +325,7 @@ impl Disk {
             self.hard_state = hard_state;
         }
         if let Some(base) = persist.compact_to {
-            self.record_base_configuration(base.id.index);
+            self.record_compacted_membership(base.id.index);
             self.log.compact_to(base);
         }
     }
@@ -364,7 +364,7 @@ impl Disk {
     }
 
     /// Records the newest membership among the entries that are about to be compacted.
-    fn record_base_configuration(&mut self, index: Index) {
+    fn record_compacted_membership(&mut self, index: Index) {
         let cut = self.log.entries.iter().take_while(|entry| entry.index() <= index);
         if let Some(entry) = cut.filter(|entry| entry.kind == EntryKind::Configuration).last() {
             self.base_configuration = Arc::new(decode_configuration(&entry.payload));
@@ -409,7 +409,7 @@ impl Disk {
     }
 
     /// The entry at an index after all submitted writes have completed.
-    pub(crate) fn submitted_position(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn entry_after_pending_writes(&self, index: Index) -> Option<LogBase> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
                 return Some(LogBase {
@@ -540,8 +540,8 @@ impl Disk {
                 self.snapshot = previous;
             }
         }
-        if self.bug == Some(SimBug::AppliedIndexApart) {
-            self.forget_applied_index(rng);
+        if self.bug == Some(SimBug::AppliedIndexNotAtomic) {
+            self.roll_back_applied_index(rng);
         }
         (in_flight, between)
     }
@@ -567,8 +567,8 @@ impl Disk {
         }
     }
 
-    /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
-    fn forget_applied_index(&mut self, rng: &mut SeededRng) {
+    /// [`SimBug::AppliedIndexNotAtomic`]: keeps the effects of the entries, but rolls back the applied index.
+    fn roll_back_applied_index(&mut self, rng: &mut SeededRng) {
         let back = rng.next_below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
         if let Some(at) = self
@@ -647,7 +647,7 @@ impl Disk {
 
     /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
     /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boots.rs`).
-    pub(crate) fn restore_old_copy(&mut self, copy: Disk) {
+    pub(crate) fn restore_stale_data_dir(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;
         self.mark.boot = newest;
@@ -665,10 +665,10 @@ impl Disk {
             "opened twice"
         );
         self.mark.boot = Boot(self.mark.boot.0 + 1);
-        self.merge_votes();
-        self.finish_reset();
-        self.install_if_behind();
-        let newly_suspect = self.update_suspicion();
+        self.reconcile_stored_votes();
+        self.finish_interrupted_log_reset();
+        self.install_snapshot_if_behind();
+        let newly_suspect = self.update_data_loss_flag();
         self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
             // Log data that is only in the page cache is rewritten and synced before the node responds to any message.
@@ -677,7 +677,7 @@ impl Disk {
             self.mark.hard_state = self.hard_state;
         }
         let suspicion = self.mark.suspicion;
-        if self.bug == Some(SimBug::SuspicionForgotten) {
+        if self.bug == Some(SimBug::DataLossFlagNotPersisted) {
             self.mark.suspicion = None;
         }
         let recovered = RecoveredState {
@@ -697,7 +697,7 @@ impl Disk {
 
     /// Merges the two stored copies of the vote: the higher term wins; within a term, a vote wins over no
     /// vote.
-    fn merge_votes(&mut self) {
+    fn reconcile_stored_votes(&mut self) {
         let marked = self.mark.hard_state;
         if marked.term > self.hard_state.term {
             self.hard_state = HardState {
@@ -714,7 +714,7 @@ impl Disk {
     /// Completes a log reset that was recorded as pending but interrupted by a crash. Only in this case may a snapshot
     /// substitute for the last fsynced entry. A snapshot that the node created itself and that happens to cover the
     /// entry does not: a log that has lost this entry may also have lost everything acknowledged since.
-    fn finish_reset(&mut self) {
+    fn finish_interrupted_log_reset(&mut self) {
         let Some(announced) = self
             .mark
             .resetting
@@ -750,7 +750,7 @@ impl Disk {
     }
 
     /// Installs the snapshot if a crash happened between the log reset and the installation.
-    fn install_if_behind(&mut self) {
+    fn install_snapshot_if_behind(&mut self) {
         if self.machine.applied.id.index >= self.log.base.id.index {
             return;
         }
@@ -764,12 +764,12 @@ impl Disk {
     }
 
     /// Updates the data loss flag at startup. Returns whether the node has just become suspect.
-    fn update_suspicion(&mut self) -> bool {
+    fn update_data_loss_flag(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.contains_entry(mark);
         let lost = self.scanned_damage || !held || self.state_diverges_from_log();
         self.scanned_damage = false;
-        if self.bug == Some(SimBug::SuspicionEndsAtMark) && !lost {
+        if self.bug == Some(SimBug::DataLossFlagClearedEarly) && !lost {
             self.mark.suspicion = None;
         }
         let newly_suspect = lost && (self.mark.suspicion.is_none() || self.renews_suspicion);

@@ -2,7 +2,7 @@
 
 use raft::{
     Body, DiskSpaceLevel, Effects, EntryKind, Index, Input, LoadRequest, Message, NodeId, Persist,
-    RoleChange, RoleKind, SnapshotWork,
+    RoleChange, RoleKind, SnapshotTask,
 };
 
 use super::bug::SimBug;
@@ -104,7 +104,7 @@ impl World {
             self.on_proposal_outcome(at, outcome)?;
         }
         match snapshot {
-            Some(SnapshotWork::Create { at_least }) => {
+            Some(SnapshotTask::Create { at_least }) => {
                 let delay = self.rng.range(100, 10 * MICROS_PER_MS);
                 let generation = self.nodes[at].generation;
                 self.schedule(
@@ -116,7 +116,7 @@ impl World {
                     },
                 );
             }
-            Some(SnapshotWork::Install(meta)) => {
+            Some(SnapshotTask::Install(meta)) => {
                 let delay = self.install_duration();
                 let generation = self.nodes[at].generation;
                 self.running_process(at).installing = Some(meta);
@@ -188,7 +188,7 @@ impl World {
         let term = node.process.as_ref().expect("running").term;
         let base = node.disk.submitted_compaction_index();
         leader_completeness::check(&self.oracle.history, term, base, |index| {
-            node.disk.submitted_position(index)
+            node.disk.entry_after_pending_writes(index)
         })
     }
 
@@ -242,7 +242,7 @@ impl World {
                     let status = process.raft.status();
                     let commit_term = node
                         .disk
-                        .submitted_position(status.committed)
+                        .entry_after_pending_writes(status.committed)
                         .map(|held| held.id.term);
                     configuration_safety::check_leader_append(
                         process.term,
@@ -302,7 +302,7 @@ impl World {
         }
         if was_suspect && node.disk.mark.suspicion.is_none() {
             self.counters.suspicions_cleared += 1;
-            suspects_do_not_count::check_suspicion_cleared(
+            suspects_do_not_count::check_lost_entries_restored(
                 node.id,
                 &node.disk,
                 node.lost_at,
@@ -446,7 +446,7 @@ impl World {
             return Ok(());
         }
         process.commit_at_election = None;
-        let Some(held) = node.disk.submitted_position(committed) else {
+        let Some(held) = node.disk.entry_after_pending_writes(committed) else {
             return Ok(());
         };
         leader_completeness::check_first_commit_term(process.term, held.id.term)

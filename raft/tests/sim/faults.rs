@@ -23,7 +23,7 @@ impl World {
             (weights.bit_rot, World::inject_bit_rot),
             (weights.wipe, World::wipe_data_dir),
             (weights.truncate, World::truncate_log_undetectably),
-            (weights.restore_old_copy, World::restore_old_copy),
+            (weights.restore_old_copy, World::restore_stale_data_dir),
             (weights.partition, World::partition),
             (weights.one_way, World::partition_one_way),
             (weights.isolate, World::isolate),
@@ -75,11 +75,11 @@ impl World {
 
     /// Returns whether the node may lose acknowledged data: every membership in effect on any node must keep an intact
     /// quorum.
-    fn may_lose_data(&self, victim: usize) -> bool {
+    fn can_tolerate_data_loss(&self, victim: usize) -> bool {
         self.quorum_survives_node_loss(victim, |_| true)
     }
 
-    /// Like `may_lose_data`, but counts only the other nodes whose disk satisfies `holds`.
+    /// Like `can_tolerate_data_loss`, but counts only the other nodes whose disk satisfies `holds`.
     fn quorum_survives_node_loss(&self, victim: usize, holds: impl Fn(&Disk) -> bool) -> bool {
         if self.damages >= self.plan.damage_max || self.now < self.changing_until {
             return false;
@@ -105,7 +105,7 @@ impl World {
     }
 
     fn inject_bit_rot(&mut self, at: usize) -> CheckResult {
-        if !self.may_lose_data(at) {
+        if !self.can_tolerate_data_loss(at) {
             return Ok(());
         }
         // Bit rot is detected when the data directory is opened, so stop the process first.
@@ -158,14 +158,14 @@ impl World {
     }
 
     /// Restores an older copy of the entire data directory: log, votes, state and snapshots.
-    fn restore_old_copy(&mut self, at: usize) -> CheckResult {
-        if self.nodes[at].copy.is_none() || !self.may_lose_data(at) {
+    fn restore_stale_data_dir(&mut self, at: usize) -> CheckResult {
+        if self.nodes[at].copy.is_none() || !self.can_tolerate_data_loss(at) {
             return Ok(());
         }
         self.stop(at, true)?;
         let node = &mut self.nodes[at];
         if let Some(copy) = node.copy.take() {
-            node.disk.restore_old_copy(*copy);
+            node.disk.restore_stale_data_dir(*copy);
             self.damages += 1;
             self.counters.folders_put_back += 1;
             if self.trace {
@@ -178,7 +178,7 @@ impl World {
 
     /// Empties the data directory. The node is a different member from now on (see `Bug::R30`).
     fn wipe_data_dir(&mut self, at: usize) -> CheckResult {
-        if !self.may_lose_data(at) {
+        if !self.can_tolerate_data_loss(at) {
             return Ok(());
         }
         self.stop(at, true)?;
@@ -196,14 +196,14 @@ impl World {
         let id = self.nodes[at].id;
         self.nodes[at].incarnation = incarnation;
         self.nodes[at].uid = self.oracle.members.uid(id, incarnation);
-        if self.plan.bug == Some(SimBug::FoundsTwice) && at == 0 {
-            self.bootstrap_again(at);
+        if self.plan.bug == Some(SimBug::BootstrapsTwice) && at == 0 {
+            self.bootstrap_second_cluster(at);
         }
         Ok(())
     }
 
-    /// Injects [`SimBug::FoundsTwice`]: a wiped node bootstraps a second cluster next to the running one.
-    fn bootstrap_again(&mut self, at: usize) {
+    /// Injects [`SimBug::BootstrapsTwice`]: a wiped node bootstraps a second cluster next to the running one.
+    fn bootstrap_second_cluster(&mut self, at: usize) {
         let member = self.nodes[at].member();
         let founding = raft::Configuration {
             voters: [member.id].into(),

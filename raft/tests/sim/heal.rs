@@ -44,7 +44,7 @@ impl World {
         self.quiet = true;
         self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
         self.check_final_state()?;
-        self.check_conflicts()
+        self.check_log_conflicts_reported()
     }
 
     /// Returns whether no member needs a snapshot, although writes continue.
@@ -73,7 +73,7 @@ impl World {
 
     /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No Raft
     /// implementation can repair that, but every node that has the entry must keep it and report the conflict.
-    fn check_conflicts(&mut self) -> CheckResult {
+    fn check_log_conflicts_reported(&mut self) -> CheckResult {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else {
                 continue;

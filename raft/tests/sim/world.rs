@@ -356,7 +356,7 @@ impl World {
             return self.drop_message(envelope.from, to);
         }
         self.counters.steps += 1;
-        self.record_grants(to, &envelope.message);
+        self.record_granted_votes(to, &envelope.message);
         if self.trace {
             let message = &envelope.message;
             self.print_trace(&format!(
@@ -384,7 +384,7 @@ impl World {
     }
 
     /// Records the vote grants that are delivered to a candidate.
-    fn record_grants(&mut self, to: usize, message: &raft::Message) {
+    fn record_granted_votes(&mut self, to: usize, message: &raft::Message) {
         let sender = &message.sender;
         let uid = self.oracle.members.uid(sender.id, sender.incarnation);
         let Some(process) = &mut self.nodes[to].process else {

@@ -93,7 +93,7 @@ async fn query_mcp<'a>(
         name,
         version,
         McpClientKind::Clients,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     let server = match found.size_if_large() {
         None => to_json_field(found.render()?)?,
@@ -142,7 +142,7 @@ async fn release_mcp<'a>(
     } else {
         McpReleaseMode::Version
     };
-    let (servers, caller) = (&call.services().ai.mcp, call.caller_recording_denials());
+    let (servers, caller) = (&call.services().ai.mcp, call.caller_with_denial_log());
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
         id: string_field(&stored, "id").map(|id| id.to_owned().into()),
@@ -181,7 +181,7 @@ async fn handle_mcp_endpoint<'a>(
         non_blank_value(&request.version),
     );
     let metadata = version.map(|version| (mcp::INSTANCE_VERSION_KEY.to_owned(), version.to_owned()));
-    let instance = endpoint_instance(
+    let instance = endpoint_to_instance(
         call,
         &request.address,
         i64::from(request.port),
@@ -201,7 +201,7 @@ async fn handle_mcp_endpoint<'a>(
             &namespace,
             name,
             version,
-            &call.caller_recording_denials(),
+            &call.caller_with_denial_log(),
         )?;
         apply_endpoint_operation(call, &service, wish, instance)?;
     }
@@ -211,7 +211,7 @@ async fn handle_mcp_endpoint<'a>(
     })
 }
 
-fn endpoint_instance(
+fn endpoint_to_instance(
     call: &Call,
     address: &str,
     port: i64,
@@ -227,7 +227,7 @@ fn endpoint_instance(
         metadata: metadata.collect(),
         ..NewInstance::default()
     };
-    let (endpoint, instance) = new.check(call.services().naming.registry.metadata_length_max())?;
+    let (endpoint, instance) = new.validate(call.services().naming.registry.metadata_length_max())?;
     Ok((endpoint, instance, true))
 }
 
@@ -256,7 +256,7 @@ async fn query_agent<'a>(
         require_non_blank("agentName", &request.name)?,
         non_blank_value(&request.version),
         non_blank_value(&request.registration_type),
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     Ok(QueryAgentCardResponse {
         card: to_json_field(Value::Object(card).to_string())?,
@@ -280,7 +280,7 @@ async fn release_agent<'a>(
     call.services()
         .ai
         .agents
-        .release(&release, &call.caller_recording_denials())
+        .release(&release, &call.caller_with_denial_log())
         .await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
@@ -296,7 +296,7 @@ fn parse_agent_endpoint(call: &Call, sent: &Object) -> Result<(String, (Endpoint
     let metadata = AgentEndpoint::build_instance_metadata(sent);
     Ok((
         version.to_owned(),
-        endpoint_instance(call, address, port, metadata)?,
+        endpoint_to_instance(call, address, port, metadata)?,
     ))
 }
 
@@ -312,7 +312,7 @@ async fn handle_agent_endpoint<'a>(
         require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     apply_endpoint_operation(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
@@ -353,7 +353,7 @@ async fn handle_agent_endpoint_batch<'a>(
         require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     NamingClientState::get_or_create(call)?
@@ -380,7 +380,7 @@ async fn query_prompt<'a>(
         &key,
         non_blank_value(&request.version),
         non_blank_value(&request.label),
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     if non_blank_value(&request.md5) == Some(selected.md5.hex().as_str()) {
         return Err(Failure::Response {

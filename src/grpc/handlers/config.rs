@@ -3,7 +3,7 @@
 mod listen;
 
 pub(in crate::grpc) use listen::{
-    expect_listeners, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
+    notify_all_until_first_listen, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
 };
 
 use std::borrow::Cow;
@@ -16,7 +16,7 @@ use proto::nacos::{Message, Response, Text, code};
 
 use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response, rows};
 use crate::grpc::guard;
-use crate::service::config::{NewConfig, RawConfigName, ServedVersion};
+use crate::service::config::{PublishRequest, RawConfigName, ServedVersion};
 use domain::config::{Client, Entry, Gray, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
@@ -36,10 +36,10 @@ const ROWS: &[HandlerEntry] = rows! {
 /// only once, into the frame.
 const BORROWING_ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigQueryRequest::TYPE,
-    run: query,
+    run: query_config,
 }];
 
-fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
+fn query_config(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigQueryRequest<'_> = match call.payload.read() {
             Ok(request) => request,
@@ -112,7 +112,7 @@ async fn read_config(
     // The read is recorded before the config is fetched, so that a change in between causes a notification and does not
     // count as already read.
     let reports_late = listen::record_read(call, &key);
-    let reading = services.configs.read(&key, tag, &gray_rule_client(call));
+    let reading = services.configs.read(&key, tag, &gray_match_properties(call));
     if reports_late && let Some(reading) = &reading {
         listen::record_received_version(call, &key, reading);
     }
@@ -120,7 +120,7 @@ async fn read_config(
 }
 
 /// The client properties that gray rules match against.
-fn gray_rule_client(call: &Call) -> Client<'_> {
+fn gray_match_properties(call: &Call) -> Client<'_> {
     Client {
         ip: &call.client.setup.client_ip,
         tag: client_tag(call),
@@ -140,15 +140,15 @@ const TAG_HEADER: &str = "Vipserver-Tag";
 /// Builds a config query response without the config's content.
 fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
-        ServedVersion::Formal(entry) => stable_response(entry),
+        ServedVersion::Formal(entry) => stable_version_response(entry),
         ServedVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
                 RuleKind::Beta | RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => None,
             };
-            gray_response(gray, tag)
+            gray_version_response(gray, tag)
         }
-        ServedVersion::Tag(gray, tag) => gray_response(gray, Some(tag)),
+        ServedVersion::Tag(gray, tag) => gray_version_response(gray, Some(tag)),
     }
 }
 
@@ -165,7 +165,7 @@ fn not_modified_response(response: ConfigQueryResponse<'_>) -> ConfigQueryRespon
     }
 }
 
-fn stable_response(entry: &Entry) -> ConfigQueryResponse<'_> {
+fn stable_version_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         md5: Some(md5_text(&entry.md5_hex)),
         content_type: Some(entry.attributes.kind.as_str().into()),
@@ -175,7 +175,7 @@ fn stable_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     }
 }
 
-fn gray_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
+fn gray_version_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
     ConfigQueryResponse {
         md5: Some(md5_text(&gray.md5_hex)),
         content_type: Some(gray.attributes.kind.as_str().into()),
@@ -213,7 +213,7 @@ async fn publish<'a>(
         ..
     } = request;
     let more = |key: &str| addition_map.get(key).map(Cow::as_ref);
-    let new = NewConfig {
+    let new = PublishRequest {
         name: config_name(&tenant, &group, &data_id),
         content: (!content.is_empty()).then_some(content),
         tag: more("tag"),

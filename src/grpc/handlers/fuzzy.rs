@@ -21,7 +21,7 @@ use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
 use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
@@ -111,12 +111,12 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
 pub(super) fn recheck_watch_permissions(
     client: &Client,
     permissions: &ClientPermissions<'_>,
-) -> PermissionReview {
+) -> PermissionRecheckCounts {
     let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, permissions)
         + recheck_watch_permissions_for_kind::<ServiceKey>(client, permissions);
-    PermissionReview {
+    PermissionRecheckCounts {
         withheld: partial,
-        ..PermissionReview::default()
+        ..PermissionRecheckCounts::default()
     }
 }
 
@@ -143,9 +143,9 @@ fn pattern_visibility_filter<K: FuzzyMessages>(
     if !namespace.contains('*') {
         return permissions.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match permissions.satisfies_requirement(&AccessRequirement::Administrator) {
-        true => VisibilityFilter::everything(),
-        false => VisibilityFilter::nothing(),
+    match permissions.has_permission(&AccessRequirement::Administrator) {
+        true => VisibilityFilter::allow_all(),
+        false => VisibilityFilter::deny_all(),
     }
 }
 
@@ -177,12 +177,12 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
     /// if the client is unregistered.
     fn get_or_create(call: &Call) -> Option<Arc<FuzzyWatchState<K>>> {
         let client = &call.client;
-        client.extension(|| {
+        client.get_or_init_extension(|| {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = FuzzyStreamPusher(Arc::clone(client), PhantomData::<fn() -> K>);
             let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
-            call.tasks().spawn_until_shutdown(async move {
+            call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     () = services.run_fuzzy_notifier(&watched, &pusher) => {

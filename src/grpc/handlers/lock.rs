@@ -34,10 +34,10 @@ async fn handle_lock_operation<'a>(
     let edit = parse_lock_operation(call, &request)?;
     let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::CancelWait { .. });
     // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
-    let kept = call.client.extension(|| ConnectionLocks {
+    let kept = call.client.get_or_init_extension(|| ConnectionLocks {
         id: Arc::clone(&call.client.id),
         services: Arc::clone(call.services()),
-        tasks: call.tasks().clone(),
+        tasks: call.shutdown_signal().clone(),
     });
     kept.ok_or(Failure::unregistered())?;
     let response = call.services().locks.apply_edit(edit, &call.caller()).await?;
@@ -108,7 +108,7 @@ fn parse_lock_operation(call: &Call, request: &LockOperationRequest<'_>) -> Resu
         "RELEASE" => LockEdit::Release { lock, owner },
         "CANCEL_WAIT" => LockEdit::CancelWait { lock, owner },
         other => {
-            return Err(invalid_lock_parameter(format!(
+            return Err(invalid_parameter_error(format!(
                 "lockOperationEnum {other} is not allowed for clients"
             )));
         }
@@ -117,7 +117,7 @@ fn parse_lock_operation(call: &Call, request: &LockOperationRequest<'_>) -> Resu
 
 fn parse_lock_key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
     let kind = Kind::parse(&asked.lock_type)
-        .ok_or_else(|| invalid_lock_parameter(format!("unknown lockType {}", asked.lock_type)))?;
+        .ok_or_else(|| invalid_parameter_error(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
         kind,
         name: validate_lock_field("key", &asked.key)?.into(),
@@ -126,7 +126,7 @@ fn parse_lock_key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
 
 fn validate_lock_field<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(invalid_lock_parameter(format!(
+        return Err(invalid_parameter_error(format!(
             "the lock {what} must be 1 to {NAME_BYTES_MAX} bytes long"
         )));
     }
@@ -135,14 +135,14 @@ fn validate_lock_field<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure
 
 fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
     match asked.expired_time {
-        None => Err(invalid_lock_parameter("expiredTime is missing".to_owned())),
-        Some(0) => Err(invalid_lock_parameter("expiredTime must not be 0".to_owned())),
+        None => Err(invalid_parameter_error("expiredTime is missing".to_owned())),
+        Some(0) => Err(invalid_parameter_error("expiredTime must not be 0".to_owned())),
         Some(ms) => Ok(u64::try_from(ms).unwrap_or(LEASE_MS).min(LEASE_MS_MAX)),
     }
 }
 
 /// An invalid parameter, reported with `errorCode` 0 as by the Java server.
-fn invalid_lock_parameter(message: String) -> Failure {
+fn invalid_parameter_error(message: String) -> Failure {
     Failure::Response { code: 0, message }
 }
 
@@ -164,16 +164,16 @@ impl Drop for ConnectionLocks {
 /// Notifies clients of this node when a lock they wait for becomes free. Never returns.
 pub(in crate::grpc) async fn notify_lock_waiters(gateway: Arc<Gateway>) {
     loop {
-        for (key, waiter) in gateway.services().locks.wait_for_offers().await {
+        for (key, waiter) in gateway.services().locks.wait_for_lock_handoffs().await {
             let Some(client) = gateway.connections.find(&waiter.connection) else {
                 continue;
             };
             let resource = Resource {
                 name: Some(&*key.name),
-                ..Resource::all(access::Kind::Lock, "")
+                ..Resource::all_in_namespace(access::Kind::Lock, "")
             };
-            if !ClientPermissions::for_client(gateway.access(), &client)
-                .satisfies_requirement(&AccessRequirement::Resource(resource, Action::Write))
+            if !ClientPermissions::for_client(gateway.access_control(), &client)
+                .has_permission(&AccessRequirement::Resource(resource, Action::Write))
             {
                 // The lock is offered to the next client if this one does not acquire it.
                 continue;

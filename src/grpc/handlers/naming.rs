@@ -18,7 +18,7 @@ use crate::grpc::guard::PermissionCheck;
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::naming::{NewInstance, ServiceName};
 use domain::access::{Action, Kind, Resource};
 use domain::model::{Endpoint, PageRequest, ServiceKey};
@@ -53,17 +53,17 @@ pub(super) fn on_client_connected(client: &Client, gateway: &Gateway) {
 pub(super) fn recheck_subscription_permissions(
     client: &Client,
     permissions: &ClientPermissions<'_>,
-) -> PermissionReview {
+) -> PermissionRecheckCounts {
     let Some(connected) = client.find_extension::<NamingClientState>() else {
-        return PermissionReview::default();
+        return PermissionRecheckCounts::default();
     };
     let mut may_read =
-        |service: &ServiceKey| permissions.satisfies_requirement(&service_read_requirement(service));
+        |service: &ServiceKey| permissions.has_permission(&service_read_permission(service));
     connected.client.recheck_permissions(&mut may_read)
 }
 
 /// The permission required to receive pushes of a service.
-fn service_read_requirement(service: &ServiceKey) -> AccessRequirement<'_> {
+fn service_read_permission(service: &ServiceKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::service(service), Action::Read)
 }
 
@@ -71,17 +71,17 @@ fn service_read_requirement(service: &ServiceKey) -> AccessRequirement<'_> {
 pub(super) fn has_forbidden_subscription(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let connected = client.find_extension::<NamingClientState>();
     let services = connected.map(|connected| connected.client.subscribed_services());
-    services.is_some_and(|services| is_any_forbidden(&services, Action::Read, check))
+    services.is_some_and(|services| is_any_service_forbidden(&services, Action::Read, check))
 }
 
 /// Returns whether the client has registered an instance for which it now has no permission.
 pub(super) fn has_forbidden_registration(client: &Client, check: &mut PermissionCheck<'_>) -> bool {
     let connected = client.find_extension::<NamingClientState>();
     let services = connected.map(|connected| connected.client.registered_services());
-    services.is_some_and(|services| is_any_forbidden(&services, Action::Write, check))
+    services.is_some_and(|services| is_any_service_forbidden(&services, Action::Write, check))
 }
 
-fn is_any_forbidden(services: &[ServiceKey], action: Action, check: &mut PermissionCheck<'_>) -> bool {
+fn is_any_service_forbidden(services: &[ServiceKey], action: Action, check: &mut PermissionCheck<'_>) -> bool {
     let mut services = services.iter();
     services.any(|service| check(AccessRequirement::Resource(Resource::service(service), action)).is_err())
 }
@@ -256,7 +256,7 @@ pub(in crate::grpc) fn parse_service_key(
 fn validate_instance(call: &Call, sent: Sent<'_>) -> Result<(Endpoint, Instance, bool), Failure> {
     let healthy = sent.healthy;
     let (endpoint, instance) =
-        new_instance(sent)?.check(call.services().naming.registry.metadata_length_max())?;
+        new_instance(sent)?.validate(call.services().naming.registry.metadata_length_max())?;
     Ok((endpoint, instance, healthy))
 }
 

@@ -13,7 +13,7 @@ use crate::service::clients::{ClientConnections as _, RedirectTarget};
 
 #[tokio::test(start_paused = true)]
 async fn java_handshake_registers_client_with_its_setup() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, _stream, ours) = port.registered_client().await;
     assert_eq!(&*ours.setup.client_ip, "10.1.2.3");
     assert_eq!(&*ours.setup.version, "Nacos-Java-Client:v2.1.0");
@@ -30,8 +30,8 @@ async fn java_handshake_registers_client_with_its_setup() {
 
 #[tokio::test(start_paused = true)]
 async fn server_abilities_are_sent_only_if_client_sent_abilities() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let mut with_table = setup_request();
     with_table.ability_table = Some([("fuzzyWatch".into(), true)].into());
@@ -49,34 +49,34 @@ async fn server_abilities_are_sent_only_if_client_sent_abilities() {
 /// health check may overtake the setup.
 #[tokio::test(start_paused = true)]
 async fn early_request_waits_for_setup() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let started = Instant::now();
     let (health, ()) = tokio::join!(client.health_check(), async {
         sleep(Duration::from_millis(100)).await;
         stream.send(&setup_request()).await;
     });
-    assert_eq!(health.codes(), (200, 0));
+    assert_eq!(health.result_and_error_code(), (200, 0));
     assert_eq!(started.elapsed(), Duration::from_millis(100), "and no longer");
     client.server_check().await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn connection_without_setup_gets_unregistered_error() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let started = Instant::now();
-    assert_eq!(client.health_check().await.codes(), (301, 301));
+    assert_eq!(client.health_check().await.result_and_error_code(), (301, 301));
     assert_eq!(started.elapsed(), Duration::from_millis(200));
     let mut stream = client.open_stream().await;
     stream.send(&setup_request()).await;
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     // The end of the stream unregisters the client, and later requests do not wait for a registration.
     stream.out.send_data(bytes::Bytes::new(), true).expect("the end");
     assert!(stream.next().await.is_none());
     let started = Instant::now();
-    assert_eq!(client.health_check().await.codes(), (301, 301));
+    assert_eq!(client.health_check().await.result_and_error_code(), (301, 301));
     assert_eq!(started.elapsed(), Duration::ZERO);
     // The Python SDK only registers again if the code is outside 300 to 399.
     let agent = (
@@ -85,7 +85,7 @@ async fn connection_without_setup_gets_unregistered_error() {
     );
     let health = request_frame(&HealthCheckRequest::default(), &[], "10.1.2.3");
     assert_eq!(
-        client.send_raw_with_headers(&[agent], health).await.codes(),
+        client.send_raw_with_headers(&[agent], health).await.result_and_error_code(),
         (500, 500)
     );
     assert!(port.gateway.connections().is_empty());
@@ -96,11 +96,11 @@ async fn connection_without_setup_gets_unregistered_error() {
 
 #[tokio::test(start_paused = true)]
 async fn starting_node_rejects_clients() {
-    let port = TestGrpcPort::open_unready();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start_unready();
+    let mut client = port.connect_client().await;
     for kind in ["ServerCheckRequest", "HealthCheckRequest", "WhoKnows"] {
         assert_eq!(
-            client.call_with_type(kind, b"{}").await.codes(),
+            client.call_with_type(kind, b"{}").await.result_and_error_code(),
             (300, 300),
             "{kind}"
         );
@@ -115,16 +115,16 @@ async fn starting_node_rejects_clients() {
 
 #[tokio::test(start_paused = true)]
 async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
-    let port = TestGrpcPort::open_unready();
-    port.gateway.readiness.set_naming_only();
+    let port = TestGrpcServer::start_unready();
+    port.gateway.readiness.allow_naming_requests();
     let (mut client, _stream, _) = port.registered_client().await;
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     let started = Instant::now();
     assert_eq!(
         client
             .call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}")
             .await
-            .codes(),
+            .result_and_error_code(),
         (300, 300)
     );
     assert_eq!(
@@ -138,19 +138,19 @@ async fn leaderless_node_accepts_clients_but_rejects_config_requests() {
         client.call_with_type("ConfigQueryRequest", b"{\"dataId\":\"1\"}"),
         async {
             sleep(Duration::from_millis(300)).await;
-            port.gateway.readiness.set_current();
+            port.gateway.readiness.set_up_to_date();
         }
     );
-    assert_eq!(found.codes(), (200, 0));
+    assert_eq!(found.result_and_error_code(), (200, 0));
     assert_eq!(started.elapsed(), Duration::from_millis(300));
-    assert!(port.gateway.readiness.is_current());
-    port.gateway.readiness.set_naming_only();
-    assert!(port.gateway.readiness.is_current(), "what was reached stays");
+    assert!(port.gateway.readiness.is_up_to_date());
+    port.gateway.readiness.allow_naming_requests();
+    assert!(port.gateway.readiness.is_up_to_date(), "what was reached stays");
 }
 
 #[tokio::test(start_paused = true)]
 async fn second_setup_and_second_stream_have_no_effect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, ours) = port.registered_client().await;
     stream
         .send(&ConnectionSetupRequest {
@@ -160,7 +160,7 @@ async fn second_setup_and_second_stream_have_no_effect() {
         })
         .await;
     assert_eq!(client.try_open_stream().await.err().as_deref(), Some("8"));
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     assert!(!ours.is_unregistered());
     assert_eq!(
         port.gateway.connections().clients()[0].setup.version,
@@ -170,10 +170,10 @@ async fn second_setup_and_second_stream_have_no_effect() {
 
 #[tokio::test(start_paused = true)]
 async fn client_state_is_dropped_on_disconnect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (client, stream, ours) = port.registered_client().await;
-    let kept = ours.extension(|| 7_u32).expect("it is there");
-    assert_eq!(*ours.extension(|| 8_u32).expect("it is there"), 7, "made once");
+    let kept = ours.get_or_init_extension(|| 7_u32).expect("it is there");
+    assert_eq!(*ours.get_or_init_extension(|| 8_u32).expect("it is there"), 7, "made once");
     let weak = std::sync::Arc::downgrade(&kept);
     drop(kept);
     assert!(weak.upgrade().is_some());
@@ -181,7 +181,7 @@ async fn client_state_is_dropped_on_disconnect() {
     drop((client.send, stream));
     sleep(Duration::from_secs(1)).await;
     assert!(weak.upgrade().is_none());
-    assert!(ours.is_unregistered() && ours.extension(|| 9_u32).is_none());
+    assert!(ours.is_unregistered() && ours.get_or_init_extension(|| 9_u32).is_none());
     assert!(port.gateway.connections().is_empty());
     assert_eq!(port.metrics.registered.load(Relaxed), 0);
     assert_eq!(port.metrics.open.load(Relaxed), 0);
@@ -189,7 +189,7 @@ async fn client_state_is_dropped_on_disconnect() {
 
 #[tokio::test(start_paused = true)]
 async fn idle_client_is_probed_and_kept_if_it_responds() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
     let ask = stream.next().await.expect("it is asked");
     assert_eq!(ask.type_name(), "ClientDetectionRequest");
@@ -208,11 +208,11 @@ async fn idle_client_is_probed_and_kept_if_it_responds() {
 
 #[tokio::test(start_paused = true)]
 async fn active_client_is_never_probed() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, ours) = port.registered_client().await;
     for _ in 0..20 {
         sleep(Duration::from_secs(5)).await;
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     }
     assert_eq!(port.metrics.detections.load(Relaxed), 0);
     assert!(!ours.is_unregistered());
@@ -220,7 +220,7 @@ async fn active_client_is_never_probed() {
 
 #[tokio::test(start_paused = true)]
 async fn clients_are_moved_in_batches_newest_first() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let mut clients = Vec::new();
     for _ in 0..150 {
         clients.push(port.registered_client().await);
@@ -262,7 +262,7 @@ async fn clients_are_moved_in_batches_newest_first() {
 /// still get a response.
 #[tokio::test(start_paused = true)]
 async fn shutdown_ends_streams_and_completes_pending_requests() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, _) = port.registered_client().await;
     let slow = ConfigPublishRequest::default();
     let (response, ()) = tokio::join!(client.call(&slow), async {
@@ -272,11 +272,11 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
         assert!(stream.next().await.is_none());
         assert_eq!(started.elapsed(), Duration::ZERO);
     });
-    assert_eq!(response.codes(), (200, 0));
+    assert_eq!(response.result_and_error_code(), (200, 0));
     assert!(port.clients.wait_for_tasks(Duration::from_secs(1)).await);
     client.wait_until_closed().await;
     // New clients are rejected with a message that the node is stopping.
-    let mut late = port.client().await;
+    let mut late = port.connect_client().await;
     let CallOutcome::Status(status, reason) = late.health_check().await else {
         panic!("it is served");
     };
@@ -289,8 +289,8 @@ async fn shutdown_ends_streams_and_completes_pending_requests() {
 /// A stream without a registered client must be ended too, or it would delay shutdown until the timeout.
 #[tokio::test(start_paused = true)]
 async fn unregistered_stream_does_not_delay_shutdown() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let started = Instant::now();
     port.clients.begin();

@@ -16,27 +16,27 @@ use crate::grpc::body::BODIES_BYTES_MAX;
 
 #[tokio::test(start_paused = true)]
 async fn request_checks_run_in_nacos_order() {
-    let port = TestGrpcPort::open();
-    let mut stranger = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut stranger = port.connect_client().await;
     // Before the client registers, the server checks for inter-node requests, unknown types, and requests
     // that need a registration.
     assert_eq!(
         stranger
             .call_with_type("DistroDataRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (502, 502)
     );
     assert_eq!(
         stranger
             .call_with_type("LockOperationRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (302, 302)
     );
-    assert_eq!(stranger.call_with_type("", b"{}").await.codes(), (302, 302));
+    assert_eq!(stranger.call_with_type("", b"{}").await.result_and_error_code(), (302, 302));
     assert_eq!(
-        stranger.send_raw(encode_grpc_frame(b"", false)).await.codes(),
+        stranger.send_raw(encode_grpc_frame(b"", false)).await.result_and_error_code(),
         (302, 302),
         "no metadata at all"
     );
@@ -44,7 +44,7 @@ async fn request_checks_run_in_nacos_order() {
         stranger
             .call_with_type("ConfigQueryRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (301, 301)
     );
     // The request body is parsed only once the client has registered.
@@ -58,19 +58,19 @@ async fn request_checks_run_in_nacos_order() {
         b"{\"dataId\":{}}",
         b"\xff\xfe{}",
     ] {
-        let codes = client.call_with_type("ConfigQueryRequest", body).await.codes();
+        let codes = client.call_with_type("ConfigQueryRequest", body).await.result_and_error_code();
         assert_eq!(codes, (502, 502), "{body:?}");
     }
     assert_eq!(
-        client.call_with_type("ServerReloadRequest", b"{}").await.codes(),
+        client.call_with_type("ServerReloadRequest", b"{}").await.result_and_error_code(),
         (502, 502)
     );
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn unsupported_ai_request_is_rejected_with_expected_type() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     for (asked, answered) in [
         ("QueryPromptRequest", "QueryPromptResponse"),
@@ -92,7 +92,7 @@ async fn unsupported_ai_request_is_rejected_with_expected_type() {
 
 #[tokio::test(start_paused = true)]
 async fn failures_use_response_type_that_clients_expect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let mut tell = async |name: &'static str| {
         let request = ConfigRemoveRequest {
@@ -127,20 +127,20 @@ async fn failures_use_response_type_that_clients_expect() {
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_returns_error_and_next_request_succeeds() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let panics = ConfigQueryRequest {
         data_id: "x".into(),
         ..ConfigQueryRequest::default()
     };
-    assert_eq!(client.call(&panics).await.codes(), (500, 500));
+    assert_eq!(client.call(&panics).await.result_and_error_code(), (500, 500));
     assert_eq!(port.metrics.panics.load(Relaxed), 1);
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn malformed_message_fails_only_its_request() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     assert_eq!(
         client.send_raw(Bytes::from_static(b"\x07garbage")).await.status(),
@@ -181,20 +181,20 @@ async fn malformed_message_fails_only_its_request() {
             .status(),
         "1"
     );
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     assert_eq!(port.metrics.malformed.load(Relaxed), 5);
 }
 
 #[tokio::test(start_paused = true)]
 async fn gzip_is_accepted_if_declared() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let plain = nacos::encode_payload(&HealthCheckRequest::default());
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&plain).unwrap();
     let frame = encode_grpc_frame(&encoder.finish().unwrap(), true);
     let gzip = [("grpc-encoding", "gzip")];
-    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.codes(), (200, 0));
+    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.result_and_error_code(), (200, 0));
     let mut bomb = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     bomb.write_all(&vec![0; 32 << 20]).unwrap();
     let frame = encode_grpc_frame(&bomb.finish().unwrap(), true);
@@ -203,13 +203,13 @@ async fn gzip_is_accepted_if_declared() {
 
 #[tokio::test(start_paused = true)]
 async fn ten_megabyte_messages_work_in_both_directions() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let large = ConfigRemoveRequest {
         tenant: "t".repeat(10_000_000).into(),
         ..ConfigRemoveRequest::default()
     };
-    assert_eq!(client.call(&large).await.codes(), (200, 0));
+    assert_eq!(client.call(&large).await.result_and_error_code(), (200, 0));
     let query = ConfigQueryRequest {
         data_id: "10000000".into(),
         ..ConfigQueryRequest::default()
@@ -223,8 +223,8 @@ async fn ten_megabyte_messages_work_in_both_directions() {
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_times_out() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let (response, mut body) = client.send_headers("/Request/request", &[]).await.unwrap();
     body.send_data(Bytes::from_static(b"\x00\x00\x00"), false)
         .unwrap();
@@ -238,9 +238,9 @@ async fn incomplete_request_times_out() {
 /// connections are not affected and no task leaks.
 #[tokio::test(start_paused = true)]
 async fn rapid_reset_does_not_affect_other_connections() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut other, _stream, _) = port.registered_client().await;
-    let mut client = port.client().await;
+    let mut client = port.connect_client().await;
     let frame = nacos::request_frame(&HealthCheckRequest::default(), &[], "");
     let mut sent = 0;
     for _ in 0..10_000 {
@@ -252,7 +252,7 @@ async fn rapid_reset_does_not_affect_other_connections() {
         drop(response);
         sent += 1;
         if sent % 100 == 0 {
-            assert_eq!(other.health_check().await.codes(), (200, 0));
+            assert_eq!(other.health_check().await.result_and_error_code(), (200, 0));
         }
     }
     drop(client);
@@ -263,7 +263,7 @@ async fn rapid_reset_does_not_affect_other_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn non_http2_connection_is_closed() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let mut wire = port.open_connection();
     wire.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
         .await
@@ -279,7 +279,7 @@ async fn non_http2_connection_is_closed() {
 
 #[tokio::test(start_paused = true)]
 async fn malformed_stream_messages_affect_only_their_stream() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, ours) = port.registered_client().await;
     stream.send_with_type("Unknown", b"{}").await;
     stream.send_with_type("Unknown", b"no json").await;
@@ -287,7 +287,7 @@ async fn malformed_stream_messages_affect_only_their_stream() {
         .send_raw(encode_grpc_frame(b"\xff\xff", false))
         .await
         .unwrap();
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     assert!(!ours.is_unregistered());
     // This message is longer than any valid one, so the rest of the stream cannot be read.
     stream
@@ -301,7 +301,7 @@ async fn malformed_stream_messages_affect_only_their_stream() {
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_bytes_are_limited_per_connection() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut greedy, _stream, _) = port.registered_client().await;
     let mut started = Vec::new();
     for _ in 0..40 {
@@ -340,7 +340,7 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
         "40 MiB where there is room for 32: {rejected} refused"
     );
     let (mut other, _stream, _) = port.registered_client().await;
-    assert_eq!(other.health_check().await.codes(), (200, 0));
+    assert_eq!(other.health_check().await.result_and_error_code(), (200, 0));
 }
 
 /// A `ConnectionSetupRequest` message, split into two halves.
@@ -352,9 +352,9 @@ fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let whole_room = || port.gateway.body_budget.try_reserve(BODIES_BYTES_MAX).is_some();
-    let mut client = port.client().await;
+    let mut client = port.connect_client().await;
     let mut stream = client.open_stream().await;
     let started = Instant::now();
     let (first, second) = split_setup_message(1 << 19);
@@ -382,7 +382,7 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut innocent, mut acknowledging, ours) = port.registered_client().await;
     let (mut other, mut large, theirs) = port.registered_client().await;
     let _all = port
@@ -392,7 +392,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
         .expect("nobody has any");
     let (first, second) = split_setup_message(1 << 10);
     acknowledging.send_raw(first).await.unwrap();
-    assert_eq!(innocent.health_check().await.codes(), (200, 0));
+    assert_eq!(innocent.health_check().await.result_and_error_code(), (200, 0));
     acknowledging.send_raw(second).await.unwrap();
     large.send_raw(split_setup_message(64 << 10).0).await.unwrap();
     assert!(large.next().await.is_none());
@@ -402,7 +402,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
 
 #[tokio::test(start_paused = true)]
 async fn declared_length_is_reserved_before_data_arrives() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let mut started = Vec::new();
     for _ in 0..600 {

@@ -24,7 +24,7 @@ async fn push_config_change(client: &grpc::Client, data_id: &str) -> Result<(), 
 /// 200.
 #[tokio::test(start_paused = true)]
 async fn ack_is_matched_by_id_regardless_of_type() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
     let (first, second, ()) = tokio::join!(
         push_config_change(&ours, "a"),
@@ -55,7 +55,7 @@ async fn ack_is_matched_by_id_regardless_of_type() {
 
 #[tokio::test(start_paused = true)]
 async fn ack_without_result_fails_and_missing_ack_times_out() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
     let (rejected, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         let push = stream.next().await.unwrap();
@@ -86,7 +86,7 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
 async fn large_push_does_not_time_out_while_client_reads() {
     const LARGE_PUSH_BYTES: usize = 3 << 20;
     const SMALL_PUSH_BYTES: usize = 6 * (32 << 10);
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, ours) = port.registered_client().await;
     let push = |bytes| {
         let message = |id| ConfigChangeNotifyRequest {
@@ -100,7 +100,7 @@ async fn large_push_does_not_time_out_while_client_reads() {
         // The client's window is smaller than the push, so most of it cannot be sent yet.
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         let push = stream.next().await.unwrap();
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         stream.acknowledge(&push, "NotifySubscriberResponse", 200).await;
     });
@@ -117,7 +117,7 @@ async fn large_push_does_not_time_out_while_client_reads() {
 
 #[tokio::test(start_paused = true)]
 async fn pending_push_fails_on_disconnect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (client, mut stream, ours) = port.registered_client().await;
     let (gone, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         assert!(stream.next().await.is_some());
@@ -131,7 +131,7 @@ async fn pending_push_fails_on_disconnect() {
 /// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
 async fn stalled_client_does_not_delay_other_clients() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (stuck_client, _stuck_stream, stuck) = port.registered_client().await;
     let (_client, mut stream, ours) = port.registered_client().await;
     // The client's connection is no longer polled, so received bytes stay unread.
@@ -156,7 +156,7 @@ async fn stalled_client_does_not_delay_other_clients() {
             let id = client.server_check().await;
             let mut stream = client.open_stream().await;
             stream.send(&setup_request()).await;
-            assert_eq!(client.health_check().await.codes(), (200, 0));
+            assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
             (stream, port.gateway.connections().find(&id).unwrap())
         } => registered,
         ended = &mut connection => panic!("{ended:?}"),
@@ -197,7 +197,7 @@ async fn stalled_client_does_not_delay_other_clients() {
 /// The stream's window is small, but the socket has free space. Messages that do not fit are queued and sent in order.
 #[tokio::test(start_paused = true)]
 async fn small_window_delays_pushes_and_preserves_order() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1_000);
     let client = Client::from_builder(builder, port.open_connection()).await;
@@ -229,7 +229,7 @@ async fn small_window_delays_pushes_and_preserves_order() {
 /// A push of ten megabytes reaches a client with a small window if no other message is waiting.
 #[tokio::test(start_paused = true)]
 async fn maximum_size_push_is_delivered() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
     let long = "d".repeat(10_000_000);
     let pushed = ours.push_unacknowledged(|id| ConfigChangeNotifyRequest {

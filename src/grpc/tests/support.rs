@@ -28,7 +28,7 @@ use engine::tls::Tls;
 const SOCKET_BYTES: usize = 64 << 10;
 
 /// A gRPC test server without the service layer.
-pub(super) struct TestGrpcPort {
+pub(super) struct TestGrpcServer {
     pub gateway: Arc<Gateway>,
     pub metrics: Arc<GrpcMetrics>,
     server: Arc<ListenerState>,
@@ -36,16 +36,16 @@ pub(super) struct TestGrpcPort {
     pub network: Shutdown,
 }
 
-impl TestGrpcPort {
+impl TestGrpcServer {
     /// Starts a test server that is ready to serve clients.
-    pub(super) fn open() -> TestGrpcPort {
-        let port = TestGrpcPort::open_unready();
-        port.gateway.readiness.set_current();
+    pub(super) fn start() -> TestGrpcServer {
+        let port = TestGrpcServer::start_unready();
+        port.gateway.readiness.set_up_to_date();
         port
     }
 
     /// Starts a test server that behaves like a node that has not loaded its data yet.
-    pub(super) fn open_unready() -> TestGrpcPort {
+    pub(super) fn start_unready() -> TestGrpcServer {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
         let metrics = Arc::new(GrpcMetrics::new(ROWS.iter().map(|row| row.name)));
         let gateway = Gateway::from_parts(
@@ -67,7 +67,7 @@ impl TestGrpcPort {
         );
         let server = Arc::new(server);
         drop(network.spawn(server.clone().forward_stop_signals()));
-        TestGrpcPort {
+        TestGrpcServer {
             gateway,
             metrics,
             server,
@@ -77,8 +77,8 @@ impl TestGrpcPort {
     }
 
     /// Starts a ready test server that listens on a real socket.
-    pub(super) fn open_on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
-        let port = TestGrpcPort::open();
+    pub(super) fn start_on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcServer, SocketAddr) {
+        let port = TestGrpcServer::start();
         let listener = Listener::bind(([127, 0, 0, 1], 0).into(), Limits::default()).expect("a free port");
         let address = listener.local_address();
         listener.with_tls(tls).serve(
@@ -102,13 +102,13 @@ impl TestGrpcPort {
         theirs
     }
 
-    pub(super) async fn client(&self) -> Client {
+    pub(super) async fn connect_client(&self) -> Client {
         Client::from_stream(self.open_connection()).await
     }
 
     /// A registered client, with the server's view of it.
     pub(super) async fn registered_client(&self) -> (Client, Stream, Arc<crate::grpc::Client>) {
-        let (client, stream, id) = self.client().await.register_connection().await;
+        let (client, stream, id) = self.connect_client().await.register_connection().await;
         let ours = self.gateway.connections().find(&id).expect("it is registered");
         (client, stream, ours)
     }
@@ -116,9 +116,9 @@ impl TestGrpcPort {
 
 const ROWS: &[HandlerEntry] = rows! {
     HealthCheckRequest => HealthCheckResponse: handle_health_check;
-    ConfigQueryRequest => ConfigQueryResponse: query;
-    ConfigPublishRequest => ConfigPublishResponse: publish;
-    ConfigRemoveRequest => ConfigRemoveResponse: remove;
+    ConfigQueryRequest => ConfigQueryResponse: stub_query_handler;
+    ConfigPublishRequest => ConfigPublishResponse: slow_publish_handler;
+    ConfigRemoveRequest => ConfigRemoveResponse: failing_remove_handler;
 };
 
 async fn handle_health_check<'a>(
@@ -129,7 +129,7 @@ async fn handle_health_check<'a>(
 }
 
 /// Returns as many bytes as the Data ID specifies. Panics if the Data ID is not a number.
-async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
+async fn stub_query_handler<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
     let bytes = request.data_id.parse().expect("a panic on purpose");
     Ok(ConfigQueryResponse {
         content: Some("x".repeat(bytes).into()),
@@ -138,13 +138,13 @@ async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<Confi
 }
 
 /// A publish handler that takes one second.
-async fn publish<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
+async fn slow_publish_handler<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(ConfigPublishResponse::ok())
 }
 
 /// A remove handler that fails in the way that the Data ID specifies.
-async fn remove<'a>(
+async fn failing_remove_handler<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,
 ) -> Result<ConfigRemoveResponse<'a>, Failure> {

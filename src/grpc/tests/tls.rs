@@ -58,7 +58,7 @@ impl ServerCertVerifier for PinnedCertVerifier {
     }
 }
 
-fn fixture(name: &str) -> std::path::PathBuf {
+fn fixture_path(name: &str) -> std::path::PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR"))
         .join("tests/fixtures/tls")
         .join(name)
@@ -66,8 +66,8 @@ fn fixture(name: &str) -> std::path::PathBuf {
 
 /// Copies the certificate and key of a fixture to the paths that the server reads.
 fn install_certificate(files: &Files, name: &str) {
-    std::fs::copy(fixture(&format!("{name}.cert.pem")), &files.certificates).expect("a copy");
-    std::fs::copy(fixture(&format!("{name}.key.pem")), &files.key).expect("a copy");
+    std::fs::copy(fixture_path(&format!("{name}.cert.pem")), &files.certificates).expect("a copy");
+    std::fs::copy(fixture_path(&format!("{name}.key.pem")), &files.key).expect("a copy");
 }
 
 fn tls_file_paths(dir: &Path) -> Files {
@@ -79,7 +79,7 @@ fn tls_file_paths(dir: &Path) -> Files {
 }
 
 async fn connect(address: std::net::SocketAddr, expected: &str) -> Result<Client, std::io::Error> {
-    let pem = fixture(&format!("{expected}.cert.pem"));
+    let pem = fixture_path(&format!("{expected}.cert.pem"));
     let only = PinnedCertVerifier(CertificateDer::from_pem_file(pem).expect("a certificate"));
     let mut config = ClientConfig::builder_with_provider(Arc::new(ring::default_provider()))
         .with_safe_default_protocol_versions()
@@ -100,7 +100,7 @@ async fn tls_and_plaintext_share_port_and_certificate_reloads() {
     let files = tls_file_paths(dir.path());
     install_certificate(&files, "first");
     let tls = Arc::new(Tls::load(files.clone(), Protocol::Http2).expect("a certificate"));
-    let (port, address) = TestGrpcPort::open_on_socket(Some(tls.clone()));
+    let (port, address) = TestGrpcServer::start_on_socket(Some(tls.clone()));
     let (mut clear, _clear_stream, _) = Client::connect(address).await.register_connection().await;
     let encrypted = connect(address, "first").await.expect("a connection");
     let (mut encrypted, _stream, _) = encrypted.register_connection().await;
@@ -113,7 +113,7 @@ async fn tls_and_plaintext_share_port_and_certificate_reloads() {
     let renewed = connect(address, "second").await.expect("a connection");
     let (_renewed, _renewed_stream, _) = renewed.register_connection().await;
     assert_eq!(
-        encrypted.health_check().await.codes(),
+        encrypted.health_check().await.result_and_error_code(),
         (200, 0),
         "what is open stays"
     );
@@ -124,7 +124,7 @@ async fn tls_and_plaintext_share_port_and_certificate_reloads() {
         connect(address, "second").await.is_ok(),
         "what was in use stays in use"
     );
-    assert_eq!(clear.health_check().await.codes(), (200, 0));
+    assert_eq!(clear.health_check().await.result_and_error_code(), (200, 0));
 }
 
 /// A request without TLS is rejected with a reason for the client's log, and the connection is closed. (Peers without
@@ -137,7 +137,7 @@ async fn plaintext_is_rejected_when_tls_is_required() {
     let tls = Tls::load(files, Protocol::Http2)
         .expect("a certificate")
         .with_required(true);
-    let (port, address) = TestGrpcPort::open_on_socket(Some(Arc::new(tls)));
+    let (port, address) = TestGrpcServer::start_on_socket(Some(Arc::new(tls)));
     let mut clear = Client::connect(address).await;
     let rejected = clear.health_check().await.status();
     assert!(rejected.starts_with('7'), "{rejected}");
@@ -148,12 +148,12 @@ async fn plaintext_is_rejected_when_tls_is_required() {
         .expect("TLS")
         .register_connection()
         .await;
-    assert_eq!(encrypted.health_check().await.codes(), (200, 0));
+    assert_eq!(encrypted.health_check().await.result_and_error_code(), (200, 0));
 }
 
 #[tokio::test]
 async fn tls_connection_is_closed_without_certificate() {
-    let (_port, address) = TestGrpcPort::open_on_socket(None);
+    let (_port, address) = TestGrpcServer::start_on_socket(None);
     assert!(connect(address, "first").await.is_err());
     Client::connect(address).await.register_connection().await;
 }
@@ -165,7 +165,7 @@ fn invalid_tls_files_are_reported() {
     let missing = Tls::load(files.clone(), Protocol::Http2).expect_err("there is none");
     assert!(missing.to_string().contains("cert.pem"), "{missing}");
     install_certificate(&files, "first");
-    std::fs::copy(fixture("second.key.pem"), &files.key).expect("a copy");
+    std::fs::copy(fixture_path("second.key.pem"), &files.key).expect("a copy");
     assert!(matches!(
         Tls::load(files.clone(), Protocol::Http2),
         Err(TlsError::Mismatch { .. })

@@ -39,7 +39,7 @@ fn parse_page_params(params: &Params<'_>) -> Result<(Option<u64>, usize)> {
 fn search_activity(call: Call<'_>) -> Result<HandlerOutput> {
     let (wanted, (below, size)) = (activity_filter(&call.params)?, parse_page_params(&call.params)?);
     let permissions = call.permissions();
-    call.reply_expensive_read(move |services| services.activity(&permissions, &wanted, below, size))
+    call.reply_expensive_read(move |services| services.activity_feed(&permissions, &wanted, below, size))
 }
 
 fn export_activity(call: Call<'_>) -> Result<HandlerOutput> {

@@ -117,7 +117,7 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
                 )));
             }
         }
-        services.access.accounts.require_logins(wanted, &caller).await?;
+        services.access.accounts.set_auth_required(wanted, &caller).await?;
         Ok(AuthSwitchJson { required: wanted })
     })
 }
@@ -159,7 +159,7 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.params.required("name")?.to_owned();
-    super::run_access_change(call, "delete token ok!", move |services, caller| async move {
+    super::await_change_and_reply(call, "delete token ok!", move |services, caller| async move {
         services.access.accounts.revoke_api_token(&name, &caller).await
     })
 }

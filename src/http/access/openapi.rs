@@ -2,7 +2,7 @@
 
 use super::AccessTokenJson;
 use super::extensions::{AuthRequirementJson, AuthSwitchJson, CreatedApiTokenJson};
-use crate::http::openapi::{Operation, Parameter, Response, data, json, json_lines, operations, parameters};
+use crate::http::openapi::{Operation, Parameter, Response, v3_json, json, json_lines, operations, parameters};
 use crate::http::pagination::PageJson;
 use crate::service::access::api_tokens::ListedApiToken;
 use crate::service::access::audit::{AuditLogRow, AuditPage};
@@ -54,13 +54,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => Response::Redirect;
 
     /// Searches the audit log, newest entries first.
-    Get "/v3/console/rnacos/audit" searchAuditLog [AUDIT_FILTER, CURSOR] => data::<AuditPage>();
+    Get "/v3/console/rnacos/audit" searchAuditLog [AUDIT_FILTER, CURSOR] => v3_json::<AuditPage>();
 
     /// Exports all matching entries of the audit log.
     Get "/v3/console/rnacos/audit/export" exportAuditLog [AUDIT_FILTER] => json_lines::<AuditLogRow>();
 
     /// Searches the part of the audit log that the user may read.
-    Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => data::<ActivityPage>();
+    Get "/v3/console/rnacos/activity" searchActivity [AUDIT_FILTER, ACTIVITY_FILTER, CURSOR] => v3_json::<ActivityPage>();
 
     /// Exports all matching audit log entries that the user may read.
     Get "/v3/console/rnacos/activity/export" exportActivity [AUDIT_FILTER, ACTIVITY_FILTER] => json_lines::<ActivityEntry>();
@@ -70,21 +70,21 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Required "pageNo": u32, "Page number, starting at 1.";
         Required "pageSize": u32, "Number of users per page.";
         Optional "username": String, "Returns only users whose name contains this text.";
-    } => data::<PageJson<Vec<ListedUser>>>();
+    } => v3_json::<PageJson<Vec<ListedUser>>>();
 
     /// Assigns the role `ROLE_ADMIN` to a user.
     Post "/v3/console/rnacos/access/administrators" addAdministrator {
         Required "username": String, "The user.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Locks or unlocks a user.
     Put "/v3/console/rnacos/access/users/lock" lockUser {
         Required "username": String, "The user.";
         Required "locked": bool, "Set to `false` to unlock the user.";
-    } => data::<String>();
+    } => v3_json::<String>();
 
     /// Lists external accounts that cannot log in because another user has the same name.
-    Get "/v3/console/rnacos/access/users/strangers" listUnlinkedAccounts => data::<Vec<UnlinkedAccount>>();
+    Get "/v3/console/rnacos/access/users/strangers" listUnlinkedAccounts => v3_json::<Vec<UnlinkedAccount>>();
 
     /// Links a user to an external account, which replaces the password.
     Put "/v3/console/rnacos/access/users/link" linkUser {
@@ -92,37 +92,37 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Required "source": String, "The login source of the external account, from `listUnlinkedAccounts`.";
         Required "id": String, "The ID of the account at the identity provider.";
         Optional "name": String, "The name of the account at the identity provider.";
-    } => data::<String>();
+    } => v3_json::<String>();
 
     /// Lists the requests that would be rejected if authentication were required.
-    Get "/v3/console/rnacos/access/observed" listObservedRequests => data::<ClusterUnauthorizedRequests>();
+    Get "/v3/console/rnacos/access/observed" listObservedRequests => v3_json::<ClusterUnauthorizedRequests>();
 
     /// Lists recent successful and failed logins.
-    Get "/v3/console/rnacos/access/logins" listLogins => data::<ClusterLogins>();
+    Get "/v3/console/rnacos/access/logins" listLogins => v3_json::<ClusterLogins>();
 
     /// Returns whether applications must authenticate.
-    Get "/v3/console/rnacos/access/required" getAuthRequirement => data::<AuthRequirementJson>();
+    Get "/v3/console/rnacos/access/required" getAuthRequirement => v3_json::<AuthRequirementJson>();
 
     /// Sets whether applications must authenticate.
     Put "/v3/console/rnacos/access/required" setAuthRequirement {
         Required "required": bool, "Whether applications must authenticate.";
         Optional "force": bool, "Requires authentication even if recent requests would have been rejected.";
-    } => data::<AuthSwitchJson>();
+    } => v3_json::<AuthSwitchJson>();
 
     /// Lists API tokens.
-    Get "/v3/console/rnacos/access/tokens" listApiTokens => data::<Vec<ListedApiToken>>();
+    Get "/v3/console/rnacos/access/tokens" listApiTokens => v3_json::<Vec<ListedApiToken>>();
 
     /// Creates an API token.
     Post "/v3/console/rnacos/access/tokens" createApiToken {
         Required "name": String, "The name of the API token.";
         Required "role": String, "The role whose permissions the API token has.";
         Optional "days": u32, "Lifetime of the API token in days. The default is 90.";
-    } => data::<CreatedApiTokenJson>();
+    } => v3_json::<CreatedApiTokenJson>();
 
     /// Revokes an API token.
     Delete "/v3/console/rnacos/access/tokens" revokeApiToken {
         Required "name": String, "The name of the API token.";
-    } => data::<String>();
+    } => v3_json::<String>();
 
     /// Returns the permissions of a user. With `type`, also whether the user may read and write a resource.
     Get "/v3/console/rnacos/access/effective" getEffectivePermissions {
@@ -131,5 +131,5 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "namespaceId": String, "Namespace of the resource whose permissions are checked.";
         Optional "groupName": String, "Group of the resource whose permissions are checked.";
         Optional "name": String, "Name of the resource whose permissions are checked.";
-    } => data::<EffectivePermissions>();
+    } => v3_json::<EffectivePermissions>();
 };

@@ -62,7 +62,7 @@ fn set_user_locked(call: Call<'_>) -> Result<HandlerOutput> {
     } else {
         "unlock user ok!"
     };
-    super::run_access_change(call, done, move |services, caller| async move {
+    super::await_change_and_reply(call, done, move |services, caller| async move {
         services.access.set_user_locked(&user, locked, &caller).await
     })
 }
@@ -87,7 +87,7 @@ fn link_external_account(call: Call<'_>) -> Result<HandlerOutput> {
         id: call.params.required("id")?.into(),
         name: call.params.get("name").unwrap_or_default().into(),
     };
-    super::run_access_change(call, "link user ok!", move |services, caller| async move {
+    super::await_change_and_reply(call, "link user ok!", move |services, caller| async move {
         services
             .access
             .link_external_account(&user, account, &caller)

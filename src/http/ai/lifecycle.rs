@@ -17,7 +17,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Delete "/prompt"               delete;
     Delete "/prompt/draft"         delete_draft;
     Delete "/prompt/versions"      delete_versions;
-    Post   "/prompt/submit"        submit;
+    Post   "/prompt/submit"        submit_version;
     Post   "/prompt/publish"       publish;
     Post   "/prompt/force-publish" force_publish;
     Post   "/prompt/redraft"       revert_to_draft;
@@ -28,7 +28,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Delete "/skills"               delete;
     Delete "/skills/draft"         delete_draft;
     Delete "/skills/versions"      delete_versions;
-    Post   "/skills/submit"        submit;
+    Post   "/skills/submit"        submit_version;
     Post   "/skills/publish"       publish;
     Post   "/skills/force-publish" force_publish;
     Post   "/skills/redraft"       revert_to_draft;
@@ -129,7 +129,7 @@ fn delete_draft(call: Call<'_>) -> Result<HandlerOutput> {
     update_resource(&call, Resource::delete_draft)
 }
 
-fn submit(call: Call<'_>) -> Result<HandlerOutput> {
+fn submit_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
     let version = non_blank_param(&call.params, "version").map(|version| version.trim().to_owned());
     request::apply_change(&call, |services, caller| async move {

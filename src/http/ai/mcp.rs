@@ -54,14 +54,14 @@ pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)>
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for_audience(&call, McpClientKind::Clients)
+    get_for_client_kind(&call, McpClientKind::Clients)
 }
 
 fn get_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for_audience(&call, McpClientKind::Operators)
+    get_for_client_kind(&call, McpClientKind::Operators)
 }
 
-fn get_for_audience(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
+fn get_for_client_kind(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
     let ((namespace, name), version) = (requested_server(call)?, non_blank_param(&call.params, "version"));
     let servers = &call.services.ai.mcp;
     let found = servers.server_json(&namespace, &name, version, audience, &call.caller())?;
@@ -108,7 +108,7 @@ pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
 
 /// Requires an endpoint for the MCP server, unless clients run it locally.
 fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
-    if release.endpoint.is_none() && !mcp::is_local(&release.server) {
+    if release.endpoint.is_none() && !mcp::is_local_process_server(&release.server) {
         return Err(Error::missing_parameter("endpointSpecification"));
     }
     Ok(release)
@@ -173,18 +173,18 @@ fn set_status(call: Call<'_>) -> Result<HandlerOutput> {
         .params
         .flag("enabled")?
         .ok_or(Error::missing_parameter("enabled"))?;
-    set_shared_field(&call, mcp::ENABLED_FIELD, move |_| Ok(enabled.into()))
+    set_field_on_all_versions(&call, mcp::ENABLED_FIELD, move |_| Ok(enabled.into()))
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
     let is_public = super::lifecycle::is_public_scope(required_param(&call.params, "scope")?)?;
-    set_shared_field(&call, "scope", move |_| {
+    set_field_on_all_versions(&call, "scope", move |_| {
         Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
     })
 }
 
 /// Sets a field that all versions of an MCP server have in common.
-pub(super) fn set_shared_field(
+pub(super) fn set_field_on_all_versions(
     call: &Call<'_>,
     field: &'static str,
     value: impl Fn(&McpServerSummary) -> Result<Value> + Send + Sync + 'static,

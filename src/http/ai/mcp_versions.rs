@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
-use super::mcp::{parse_specification, requested_server, set_shared_field};
+use super::mcp::{parse_specification, requested_server, set_field_on_all_versions};
 use super::request::twins;
 use super::request::{apply_change, non_blank_param, required_param};
 use crate::http::handler_output::HandlerOutput;
@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Post   "/mcp/draft"         create_draft;
     Put    "/mcp/draft"         update_draft;
     Delete "/mcp/draft"         delete_draft;
-    Post   "/mcp/submit"        submit;
+    Post   "/mcp/submit"        submit_version;
     Post   "/mcp/publish"       publish;
     Post   "/mcp/force-publish" force_publish;
     Post   "/mcp/redraft"       revert_to_draft;
@@ -41,7 +41,7 @@ fn version_json(summary: &McpServerSummary, version: &str, state: State) -> Valu
     json!({
         "version": version,
         "status": state.as_str(),
-        "latest": summary.latest() == Some(version),
+        "latest": summary.latest_version() == Some(version),
         "description": summary.0.get("description"),
         "createTime": since,
         "updateTime": since,
@@ -148,12 +148,12 @@ fn transition_version(
                 .mcp
                 .change_version_state(&namespace, &name, version.as_deref(), turn, &caller);
         let ((version, summary), released) = turned.await?;
-        let state = summary.state(&version).unwrap_or(State::Offline);
+        let state = summary.version_state(&version).unwrap_or(State::Offline);
         Ok((version_json(&summary, &version, state), released))
     })
 }
 
-fn submit(call: Call<'_>) -> Result<HandlerOutput> {
+fn submit_version(call: Call<'_>) -> Result<HandlerOutput> {
     transition_version(
         &call,
         non_blank_param(&call.params, "version"),
@@ -201,10 +201,10 @@ fn set_labels(call: Call<'_>) -> Result<HandlerOutput> {
                 "labels must be a JSON object with string values: {error}"
             ))
         })?;
-    set_shared_field(&call, "labels", move |summary| {
+    set_field_on_all_versions(&call, "labels", move |summary| {
         match labels
             .values()
-            .find(|version| summary.state(version) != Some(State::Online))
+            .find(|version| summary.version_state(version) != Some(State::Online))
         {
             Some(version) => Err(Error::Invalid(format!(
                 "MCP server {} has no published version {version}",

@@ -45,7 +45,7 @@ fn summary_json(name: &str, resource: &Resource) -> Value {
         "enable": !resource.is_disabled,
         "bizTags": resource.tags,
         "bizTagsStr": tags,
-        "latestVersion": resource.latest().map(|stored| &stored.version),
+        "latestVersion": resource.latest_version().map(|stored| &stored.version),
         "gmtModified": newest,
         "editingVersion": resource.draft().map(|stored| &stored.version),
         "reviewingVersion": null,
@@ -88,7 +88,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                 .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag));
             has_tag
                 && pattern.matches(name)
-                && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
+                && visible.is_visible(&access::Resource::for_ai_resource(&namespace, Some(name)))
         });
         let found = page.paginate(found);
         list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
@@ -125,11 +125,11 @@ fn list_versions(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The prompt or skill version that an operator requests, in any state. Defaults to the draft, or else the
 /// latest version.
-pub(super) fn version_in_any_state(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
+pub(super) fn find_requested_version(call: &Call<'_>, key: &Key) -> Result<StoredVersion> {
     let resource = call.services.ai.resources.get(key, &call.caller())?;
     let found = match non_blank_param(&call.params, "version") {
         Some(version) => resource.version(version.trim()),
-        None => resource.draft().or_else(|| resource.latest()),
+        None => resource.draft().or_else(|| resource.latest_version()),
     };
     found
         .cloned()
@@ -138,7 +138,7 @@ pub(super) fn version_in_any_state(call: &Call<'_>, key: &Key) -> Result<StoredV
 
 fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
-    let stored = version_in_any_state(&call, &key)?;
+    let stored = find_requested_version(&call, &key)?;
     call.reply_blocking(move |services| {
         let mut shown = version_json("promptKey", &key.name, &stored);
         if let (Some(shown), Value::Object(content)) = (
@@ -154,7 +154,7 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
 /// Downloads the prompt template as a Markdown file.
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
-    let stored = version_in_any_state(&call, &key)?;
+    let stored = find_requested_version(&call, &key)?;
     Ok(HandlerOutput::blocking(
         call.services,
         move |services: &Services| {

@@ -202,7 +202,7 @@ fn list_servers(call: Call<'_>) -> Result<HandlerOutput> {
             .services
             .ai
             .mcp
-            .list(&namespace, &pattern, &VisibilityFilter::everything(), whole);
+            .list(&namespace, &pattern, &VisibilityFilter::allow_all(), whole);
         let mut rest = all.items.iter().filter(|server| {
             let name = string_field(server, "name").unwrap_or_default();
             name > cursor.last.as_str()

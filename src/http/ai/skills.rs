@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::client;
 use super::lifecycle::{is_public_scope, requested_resource_key};
-use super::prompt::{self, add_version, published_version_json, version_in_any_state, version_json};
+use super::prompt::{self, add_version, published_version_json, find_requested_version, version_json};
 use super::request::twins;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
@@ -32,7 +32,7 @@ pub(super) static ROWS: &[Route] = twins! {
     Get  "/skills/version"          get_version;
     Get  "/skills/version/download" download;
     Post "/skills/upload"           upload;
-    Post "/skills/upload/batch"     upload_all;
+    Post "/skills/upload/batch"     upload_batch;
     Post "/skills/draft"            create_draft;
     Put  "/skills/draft"            update_draft;
 };
@@ -75,7 +75,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
                     .is_none_or(|tag| resource.tags.iter().any(|one| **one == **tag))
                 && scope.is_none_or(|scope| scope == resource.is_public)
                 && pattern.matches(name)
-                && visible.is_visible(&access::Resource::ai(&namespace, Some(name)))
+                && visible.is_visible(&access::Resource::for_ai_resource(&namespace, Some(name)))
         });
         let found = page.paginate(found);
         list.reply(PageJson::with_lazy_items(&found, |(name, resource)| {
@@ -97,7 +97,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
-    let stored = version_in_any_state(&call, &key)?;
+    let stored = find_requested_version(&call, &key)?;
     let response = call.reply_blocking(move |services| {
         let mut card = services
             .ai
@@ -113,7 +113,7 @@ fn get_version(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn download(call: Call<'_>) -> Result<HandlerOutput> {
     let key = requested_resource_key(&call)?;
-    let stored = version_in_any_state(&call, &key)?;
+    let stored = find_requested_version(&call, &key)?;
     let response = HandlerOutput::blocking(call.services, move |services| {
         client::zip_reply(services, &key, &stored)
     });
@@ -175,7 +175,7 @@ fn upload(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Like [`upload`], for a file with any number of skills. Valid ones are stored, and the rest are reported as failed.
-fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
+fn upload_batch(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, file, new) = (
         requested_namespace(&call)?,
         uploaded_file(&call)?,
@@ -198,7 +198,7 @@ fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
             match resources.add_version(&key, &body, &new, &caller).await {
                 Ok((_, released)) => {
                     succeeded.push(key.name);
-                    all.add(released);
+                    all.merge(released);
                 }
                 Err(error) => failed.push(failure(&key.name, error.to_string())),
             }
@@ -210,7 +210,7 @@ fn upload_all(call: Call<'_>) -> Result<HandlerOutput> {
 /// The skill in `skillCard`, whose name must match the one in the request.
 fn parse_skill_card(call: &Call<'_>) -> Result<Skill> {
     let card = ai::parse_json_object("skillCard", required_param(&call.params, "skillCard")?)?;
-    let skill = Skill::from_card(&card).map_err(|error| Error::Invalid(error.to_string()))?;
+    let skill = Skill::from_skill_card_json(&card).map_err(|error| Error::Invalid(error.to_string()))?;
     match non_blank_param(&call.params, "skillName") {
         Some(name) if name != skill.name => Err(Error::Invalid(format!(
             "skillName {name} does not match the name {} in skillCard",

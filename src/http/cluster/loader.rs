@@ -13,7 +13,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::cluster::nodes::{Load, Node};
+use crate::service::cluster::nodes::{NodeLoad, Node};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -22,10 +22,10 @@ pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/core/loader/current"            Operator      Nothing V3 list_local_clients;
     Get  "/v2/core/loader/cluster"                  Operator      Nothing V1 get_cluster_load;
     Get  "/v3/admin/core/loader/cluster"            Operator      Nothing V3 get_cluster_load;
-    Get  "/v2/core/loader/reloadCurrent"            OperatorWrite Nothing V1 reload_current;
-    Post "/v3/admin/core/loader/reloadCurrent"      OperatorWrite Nothing V3 reload_current;
-    Get  "/v2/core/loader/reloadClient"             OperatorWrite Nothing V1 reload_client;
-    Post "/v3/admin/core/loader/reloadClient"       OperatorWrite Nothing V3 reload_client;
+    Get  "/v2/core/loader/reloadCurrent"            OperatorWrite Nothing V1 shed_excess_clients;
+    Post "/v3/admin/core/loader/reloadCurrent"      OperatorWrite Nothing V3 shed_excess_clients;
+    Get  "/v2/core/loader/reloadClient"             OperatorWrite Nothing V1 redirect_one_client;
+    Post "/v3/admin/core/loader/reloadClient"       OperatorWrite Nothing V3 redirect_one_client;
     Get  "/v2/core/loader/smartReloadCluster"       OperatorWrite Nothing V1 rebalance_clients;
     Post "/v3/admin/core/loader/smartReloadCluster" OperatorWrite Nothing V3 rebalance_clients;
 };
@@ -98,7 +98,7 @@ fn get_cluster_load(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The load of a node in v2. Numbers are strings, as recorded from Nacos.
-fn node_load_json(node: &Node, load: &Load) -> Value {
+fn node_load_json(node: &Node, load: &NodeLoad) -> Value {
     json!({
         "address": node.address,
         "metric": {
@@ -110,7 +110,7 @@ fn node_load_json(node: &Node, load: &Load) -> Value {
     })
 }
 
-fn node_load_json_v3(node: &Node, load: &Load) -> Value {
+fn node_load_json_v3(node: &Node, load: &NodeLoad) -> Value {
     json!({
         "address": node.address,
         "sdkConCount": load.clients,
@@ -120,7 +120,7 @@ fn node_load_json_v3(node: &Node, load: &Load) -> Value {
     })
 }
 
-fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &Load) -> Value) -> Map<String, Value> {
+fn cluster_load(nodes: &[Node], one: impl Fn(&Node, &NodeLoad) -> Value) -> Map<String, Value> {
     let loads = || nodes.iter().filter_map(|node| Some((node, node.load.as_ref()?)));
     let detail: Vec<_> = loads().map(|(node, load)| one(node, load)).collect();
     let counts = || loads().map(|(_, load)| load.clients);
@@ -148,7 +148,7 @@ fn overload_threshold(shown: &Map<String, Value>) -> f64 {
 }
 
 /// `/reloadCurrent`: keeps `count` clients and asks the others to connect elsewhere.
-fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
+fn shed_excess_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let count = call.params.get("count").ok_or(Error::Missing {
         name: "count",
         kind: "Integer",
@@ -161,7 +161,7 @@ fn reload_current(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// `/reloadClient`: asks a client to connect elsewhere.
-fn reload_client(call: Call<'_>) -> Result<HandlerOutput> {
+fn redirect_one_client(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.required("connectionId")?;
     // An unknown connection ID counts as success, as in the Java server.
     match call

@@ -127,7 +127,7 @@ fn check_raft_params(call: &Call<'_>) -> Result<()> {
 }
 
 /// The command in a request: `transferLeader` with the address of a member.
-fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
+fn parse_raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
     // The maintainer client of Nacos sends a form instead of JSON.
     let (command, value) = match (call.params.get("command"), call.params.get("value")) {
         (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
@@ -153,7 +153,7 @@ fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
     if is_v3 {
         check_raft_params(&call)?;
     }
-    let address = match raft_command(&call)? {
+    let address = match parse_raft_command(&call)? {
         Ok(address) => address,
         Err(reason) if is_v3 => return Err(Error::Invalid(reason)),
         Err(reason) => return Ok(error_with_status_200(500, &reason)),
@@ -167,7 +167,7 @@ fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The error for a membership change. Membership is stored in the Raft log, so a file or an address server
 /// cannot change it.
-fn membership_change_unsupported() -> Error {
+fn unsupported_membership_error() -> Error {
     Error::Invalid(
         "cluster membership is stored in the Raft log: to change it, run `rnacos cluster` on the host of a node"
             .to_owned(),
@@ -180,7 +180,7 @@ fn switch_member_lookup(call: Call<'_>) -> Result<HandlerOutput> {
         name: "type",
         kind: "",
     })?;
-    Err(membership_change_unsupported())
+    Err(unsupported_membership_error())
 }
 
 fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
@@ -191,7 +191,7 @@ fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    Err(membership_change_unsupported())
+    Err(unsupported_membership_error())
 }
 
 /// Rejects a request to remove members, as Nacos does.

@@ -36,7 +36,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// `/health`: `success`, or 503 with the reason, as in r-nacos.
 fn health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(match services.cluster.health() {
+    Ok(HandlerOutput::Ready(match services.cluster.check_health() {
         Ok(()) => reply::text("success"),
         Err(reason) => unhealthy_reply(&reason),
     }))
@@ -65,7 +65,7 @@ fn readiness(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// `/v1/cs/health`: `UP`, or `DOWN:` with the reason.
 fn config_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
-    Ok(HandlerOutput::Ready(match services.cluster.health() {
+    Ok(HandlerOutput::Ready(match services.cluster.check_health() {
         Ok(()) => reply::text("UP"),
         Err(reason) => reply::text(format!("DOWN:{reason}")),
     }))
@@ -74,7 +74,7 @@ fn config_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
 /// `/actuator/health`: for probes that expect a Spring application.
 fn actuator_health(Call { services, .. }: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(actuator_reply(
-        services.cluster.health().is_ok(),
+        services.cluster.check_health().is_ok(),
     )))
 }
 
@@ -97,7 +97,7 @@ fn actuator_reply(is_up: bool) -> Reply {
 }
 
 /// The response to a probe while the node is still starting for the given reason; `None` if the route is not a probe.
-pub(in crate::http) fn probe_while_starting(route: &Route, reason: &str) -> Option<Reply> {
+pub(in crate::http) fn startup_probe_reply(route: &Route, reason: &str) -> Option<Reply> {
     let failed = StatusCode::INTERNAL_SERVER_ERROR;
     let last = route
         .path

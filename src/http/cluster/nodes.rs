@@ -138,7 +138,7 @@ fn health(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The highest IDs of configs and of their history rows. An ID is derived from the log entry that created the item.
-fn newest_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
+fn highest_config_and_history_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
     let (id, worker) = call.services.cluster.max_config_id();
     let info = json!({"currentId": id, "workerId": worker});
     ["config-info-id", "config-history-id"]
@@ -147,13 +147,13 @@ fn newest_ids(call: &Call<'_>) -> Vec<(&'static str, Value)> {
 }
 
 fn list_id_generators(call: Call<'_>) -> Result<HandlerOutput> {
-    let all = newest_ids(&call).into_iter();
+    let all = highest_config_and_history_ids(&call).into_iter();
     let all = all.map(|(name, info)| json!({"resource": name, "info": info}));
     call.reply(all.collect::<Vec<_>>())
 }
 
 fn id_generators_by_name(call: Call<'_>) -> Result<HandlerOutput> {
-    let all = newest_ids(&call).into_iter();
+    let all = highest_config_and_history_ids(&call).into_iter();
     let all = all.map(|(name, info)| (name.to_owned(), info));
     call.reply(all.collect::<serde_json::Map<_, _>>())
 }

@@ -11,7 +11,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, NewConfig, NewGrayVersion, RawConfigName};
+use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use crate::service::release::Release;
 use domain::config::batch::StepPrecondition;
 use domain::config::{VersionSelector, label_terms};
@@ -120,7 +120,7 @@ impl ChangeJson {
             release.remove(removal, expected);
             return Ok(());
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),
             gray,
@@ -133,7 +133,7 @@ impl ChangeJson {
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         };
         release.publish(configs.prepare_publish(new, caller)?, expected);
         Ok(())
@@ -153,7 +153,7 @@ fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
-    let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
+    let (mut caller, configs) = (call.caller_for_immediate_publish()?, &call.services.configs);
     let namespace = names::raw_config_name(&call.params).namespace;
     let message = call
         .params

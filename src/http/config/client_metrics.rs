@@ -28,7 +28,7 @@ fn node_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
     let (metered, dialect) = (parse_and_authorize(&call)?, call.route.dialect);
     let services = Arc::clone(call.services);
     Ok(HandlerOutput::deferred(async move {
-        Ok(reports_reply(
+        Ok(client_metrics_reply(
             dialect,
             services.clients.local_metrics(&metered).await,
         ))
@@ -45,11 +45,11 @@ fn cluster_client_metrics(call: Call<'_>) -> Result<HandlerOutput> {
         if dialect == Dialect::V3 {
             reports.insert("complete".to_owned(), is_complete.into());
         }
-        Ok(reports_reply(dialect, reports))
+        Ok(client_metrics_reply(dialect, reports))
     }))
 }
 
-fn reports_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
+fn client_metrics_reply(dialect: Dialect, reports: impl Serialize) -> Reply {
     match dialect {
         // Unlike other JSON responses below `/v1/cs`, this one has no charset in its content type.
         Dialect::V1Config => reply::json(JSON, &reports),

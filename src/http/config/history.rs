@@ -8,7 +8,7 @@ use serde_json::json;
 
 use super::attributes::ext_info;
 use crate::http::dialect::Dialect;
-use crate::http::form::{self, NamespaceSpelling, Params};
+use crate::http::form::{self, DefaultNamespaceId, Params};
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::pagination::{PageJson, parse_page};
 use crate::http::reply::{self, JSON_UTF8, LazyList, Reply};
@@ -50,7 +50,7 @@ fn list_or_get_row(call: Call<'_>) -> Result<HandlerOutput> {
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let key = call.config_key()?;
     let page = parse_page(&call.params, Some(DEFAULT_PAGE))?.limit_size(PAGE_SIZE_MAX);
-    let spelling = call.params.namespace_spelling();
+    let spelling = call.params.default_namespace_id();
     call.reply_blocking(move |services| {
         let rows = services.configs.history.page(&key, page)?;
         Ok(PageJson::from(
@@ -62,7 +62,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 /// Returns the history row with the ID `nid`.
 fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config_key()?, HistoryId(number_param(&call.params, "nid")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
+    let (dialect, spelling) = (call.route.dialect, call.params.default_namespace_id());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,
@@ -75,7 +75,7 @@ fn get_history_row(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/previous`: the newest history row of a config.
 fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
     let (key, id) = (call.config_key()?, ConfigId(number_param(&call.params, "id")?));
-    let (dialect, spelling) = (call.route.dialect, call.params.namespace_spelling());
+    let (dialect, spelling) = (call.route.dialect, call.params.default_namespace_id());
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(row_with_content_reply(
             dialect,
@@ -89,7 +89,7 @@ fn get_previous_row(call: Call<'_>) -> Result<HandlerOutput> {
 /// no body.
 fn row_with_content_reply(
     dialect: Dialect,
-    spelling: NamespaceSpelling,
+    spelling: DefaultNamespaceId,
     row: Option<ConfigHistoryRow>,
 ) -> Reply {
     let row = row.map(|row| HistoryRowJson::new(&row, true, spelling));
@@ -107,7 +107,7 @@ pub(super) fn number_param(params: &Params<'_>, name: &'static str) -> Result<u6
 
 /// GET `/configs`: the configs of a namespace, without their contents.
 fn list_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let spelling = call.params.namespace_spelling();
+    let spelling = call.params.default_namespace_id();
     list_namespace_configs(&call, move |entries, list| {
         list.reply(LazyList(
             entries.iter().map(|entry| ConfigJson::new(entry, spelling)),
@@ -170,7 +170,7 @@ struct HistoryRowJson {
 
 impl HistoryRowJson {
     /// Converts a history row. As in Nacos, rows in lists have no content and no MD5.
-    fn new(row: &ConfigHistoryRow, whole: bool, spelling: NamespaceSpelling) -> HistoryRowJson {
+    fn new(row: &ConfigHistoryRow, whole: bool, spelling: DefaultNamespaceId) -> HistoryRowJson {
         let some = |text: &str| (!text.is_empty()).then(|| text.to_owned());
         let publish_type = if row.version == VersionSelector::Formal {
             "formal"
@@ -182,7 +182,7 @@ impl HistoryRowJson {
             last_id: -1,
             data_id: row.key.data_id().to_owned(),
             group: row.key.group().to_owned(),
-            tenant: spelling.namespace_for(&row.key).to_owned(),
+            tenant: spelling.id_for_response(&row.key).to_owned(),
             app_name: row.attributes.app_name.to_string(),
             md5: whole.then(|| row.md5.hex().to_string()),
             content: whole.then(|| String::from_utf8_lossy(&row.content).into_owned()),
@@ -222,7 +222,7 @@ struct ConfigJson<'a> {
 }
 
 impl<'a> ConfigJson<'a> {
-    fn new(entry: &'a Entry, spelling: NamespaceSpelling) -> ConfigJson<'a> {
+    fn new(entry: &'a Entry, spelling: DefaultNamespaceId) -> ConfigJson<'a> {
         ConfigJson {
             id: "0",
             data_id: entry.key.data_id(),
@@ -230,7 +230,7 @@ impl<'a> ConfigJson<'a> {
             content: None,
             md5: None,
             encrypted_data_key: None,
-            tenant: spelling.namespace_for(&entry.key),
+            tenant: spelling.id_for_response(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: entry.attributes.kind.as_str(),
             last_modified: entry.modified_ms,

@@ -13,7 +13,7 @@ use crate::http::dialect::Dialect;
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
-use crate::http::reply::{self, JSON_UTF8, Reply, no_cache};
+use crate::http::reply::{self, JSON_UTF8, Reply, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::RawConfigName;
@@ -25,7 +25,7 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Post "/v1/cs/configs/listener"             Checked    Log V1Config poll;
+    Post "/v1/cs/configs/listener"             Checked    Log V1Config long_poll;
     Get  "/v1/cs/configs/listener"             ConfigRead Log V1Config listeners_of_config;
     Get  "/v3/admin/cs/config/listener"        ConfigRead Log V3       listeners_of_config;
     Get  "/v3/console/cs/config/listener"      ConfigRead Log V3       listeners_of_config;
@@ -54,7 +54,7 @@ const PROBE_RESPONSE_HEADER: HeaderName = HeaderName::from_static("probe-modify-
 const PROBE_RESPONSE_NEW_HEADER: HeaderName = HeaderName::from_static("probe-modify-response-new");
 
 /// POST: returns the configs that differ from what the client has, or waits until one does.
-fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
+fn long_poll(mut call: Call<'_>) -> Result<HandlerOutput> {
     let (permissions, request) = (call.permissions(), call.request);
     let text = call.params.take("Listening-Configs").unwrap_or_default();
     if text.trim().is_empty() {
@@ -97,7 +97,7 @@ fn poll(mut call: Call<'_>) -> Result<HandlerOutput> {
         };
         let changed = tokio::select! {
             biased;
-            changed = services.configs.poll(listen, hold, &may_read) => changed?,
+            changed = services.configs.long_poll(listen, hold, &may_read) => changed?,
             lagging = services.cluster.readiness.wait_until_lagging() => return Err(lagging),
         };
         Ok(poll_reply(&changed, is_short))
@@ -174,10 +174,10 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
         }
         text.push_str("%01");
     }
-    let headers = (is_short && text.len() <= HEADER_RESULT_MAX).then(|| probe_headers(changed, &text));
+    let headers = (is_short && text.len() <= HEADER_RESULT_MAX).then(|| legacy_poll_headers(changed, &text));
     text.push('\n');
     let mut reply = reply::reply(StatusCode::OK, Some(JSON_UTF8), text);
-    no_cache(reply.headers_mut());
+    disable_caching(reply.headers_mut());
     for (name, value) in headers.into_iter().flatten() {
         if let Ok(value) = HeaderValue::try_from(value) {
             reply.headers_mut().insert(name, value);
@@ -188,7 +188,7 @@ fn poll_reply(changed: &[ListenedConfig], is_short: bool) -> Reply {
 
 /// Headers for clients before 2.0.4: the names of the changed configs without namespaces, and the result
 /// itself. Both are valid header values, because valid names are ASCII.
-fn probe_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
+fn legacy_poll_headers(changed: &[ListenedConfig], result: &str) -> [(HeaderName, String); 2] {
     let names = changed
         .iter()
         .map(|entry| format!("{}:{};", entry.key.data_id(), entry.key.group()));

@@ -14,9 +14,9 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// Changes `desc` and `configTags`. A missing parameter keeps the stored value.
 fn update_config_metadata(call: Call<'_>) -> Result<HandlerOutput> {
-    let (key, caller) = (call.config_key()?, call.immediate_caller()?);
+    let (key, caller) = (call.config_key()?, call.caller_for_immediate_publish()?);
     let description = call.params.get("desc").map(str::to_owned);
-    let tags = call.params.list(&["configTags", "config_tags"]);
+    let tags = call.params.joined_values(&["configTags", "config_tags"]);
     let tags = tags.map(Cow::into_owned);
     let services = Arc::clone(call.services);
     let changed = async move {

@@ -3,7 +3,7 @@
 
 use super::proposals::{SaveJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
-use crate::http::openapi::{Encoded, NAMESPACE, Operation, Parameter, data, operations, parameters};
+use crate::http::openapi::{JsonEncoded, NAMESPACE, Operation, Parameter, v3_json, operations, parameters};
 use crate::service::proposals::{ApprovalRulesView, ListedProposal};
 use domain::proposal::{self, review::ProposedContent};
 use domain::syntax;
@@ -21,20 +21,20 @@ const RELEASE_OPTIONS: &[Parameter] = parameters! {
 #[rustfmt::skip]
 pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Publishes, proposes, schedules or reverts config changes.
-    Post "/v3/console/rnacos/releases" createRelease (ReleaseJson) [RELEASE_OPTIONS] => data::<ReleaseOutcomeJson>();
+    Post "/v3/console/rnacos/releases" createRelease (ReleaseJson) [RELEASE_OPTIONS] => v3_json::<ReleaseOutcomeJson>();
 
     /// Like `createRelease`, in the admin API.
-    Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => data::<ReleaseOutcomeJson>();
+    Post "/v3/admin/rnacos/releases" createAdminRelease (ReleaseJson) [RELEASE_OPTIONS] => v3_json::<ReleaseOutcomeJson>();
 
     /// Lists the change proposals that the user may read.
     Get "/v3/console/rnacos/proposals" listProposals {
         Optional "id": u64, "Returns only the change proposal with this ID.";
-    } => data::<Vec<ListedProposal>>();
+    } => v3_json::<Vec<ListedProposal>>();
 
     /// Opens a proposal, or replaces the contents of an open one.
     Post "/v3/console/rnacos/proposals" saveProposal (SaveJson) {
         Optional "dryRun": bool, "Alternative to `dryRun` in the request body.";
-    } => data::<SavedProposalJson>();
+    } => v3_json::<SavedProposalJson>();
 
     /// Reviews, schedules, publishes or withdraws a proposal.
     Put "/v3/console/rnacos/proposals" updateProposal {
@@ -45,31 +45,31 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "text": String, "The comment text for the actions `reject` and `comment`.";
         Optional "atMs": i64,
             "Publish time for `schedule`, as Unix time in milliseconds. Omit it to cancel the schedule.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Returns the contents of a proposal, together with the published contents.
     Get "/v3/console/rnacos/proposals/texts" getProposalContents {
         Required "id": u64, "The ID of the change proposal.";
-    } => data::<Vec<ProposedContent>>();
+    } => v3_json::<Vec<ProposedContent>>();
 
     /// Returns the approval rules of a namespace. Administrators also get a preview of their effects.
     Get "/v3/console/rnacos/approvals" getApprovalRules [NAMESPACE] {
-        Optional "rules": Encoded<Vec<proposal::Rule>>,
+        Optional "rules": JsonEncoded<Vec<proposal::Rule>>,
             "Approval rules to preview instead of the current ones.";
-    } => data::<ApprovalRulesView>();
+    } => v3_json::<ApprovalRulesView>();
 
     /// Sets the approval rules of a namespace. Relaxing them requires an approved proposal.
     Put "/v3/console/rnacos/approvals" setApprovalRules [NAMESPACE] {
-        Required "rules": Encoded<Vec<proposal::Rule>>, "A JSON array of approval rules.";
-    } => data::<bool>();
+        Required "rules": JsonEncoded<Vec<proposal::Rule>>, "A JSON array of approval rules.";
+    } => v3_json::<bool>();
 
     /// Returns the syntax check rules of a namespace.
-    Get "/v3/console/rnacos/syntax" getSyntaxRules [NAMESPACE] => data::<syntax::Rules>();
+    Get "/v3/console/rnacos/syntax" getSyntaxRules [NAMESPACE] => v3_json::<syntax::Rules>();
 
     /// Sets the syntax check rules of a namespace.
     Put "/v3/console/rnacos/syntax" setSyntaxRules [NAMESPACE] {
         Required "mode": syntax::Mode, "How publishing handles config content with a syntax error.";
-        Optional "patterns": Encoded<Vec<syntax::Rule>>,
+        Optional "patterns": JsonEncoded<Vec<syntax::Rule>>,
             "A JSON array of Data ID patterns that override the syntax check mode.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 };

@@ -17,11 +17,11 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
-    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
+    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save_proposal;
     Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
     Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
-    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 get_rules;
-    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
+    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 get_approval_rules;
+    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_approval_rules;
 };
 
 #[derive(Debug, Deserialize)]
@@ -82,7 +82,7 @@ fn scheduled_time(at_ms: i64) -> ScheduledTime {
 }
 
 /// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveJson`]).
-fn save(call: Call<'_>) -> Result<HandlerOutput> {
+fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
     let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
             "the request body must be a JSON object with a `changes` field: {error}"
@@ -197,12 +197,12 @@ fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
 
 /// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
 /// applications would fail. With `rules`, they see this for the given rules instead.
-fn get_rules(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = requested_namespace(&call)?;
     let wanted = call
         .params
         .get("rules")
-        .map(|_| requested_rules(&call))
+        .map(|_| parse_approval_rules(&call))
         .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
@@ -210,11 +210,11 @@ fn get_rules(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Sets the approval rules of a namespace from `rules`, a JSON list such as
 /// `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an approved proposal.
-fn set_rules(call: Call<'_>) -> Result<HandlerOutput> {
-    apply_proposal_edit(&call, Edit::SetRules(requested_rules(&call)?))
+fn set_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, Edit::SetRules(parse_approval_rules(&call)?))
 }
 
-fn requested_rules(call: &Call<'_>) -> Result<ProposedRules> {
+fn parse_approval_rules(call: &Call<'_>) -> Result<ProposedRules> {
     Ok(ProposedRules {
         namespace_id: requested_namespace(call)?.as_public_str().to_owned(),
         rules: serde_json::from_str(call.params.required("rules")?)

@@ -7,14 +7,14 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply;
 use crate::http::routes::Call;
-use crate::service::config::{NewConfig, NewGrayVersion};
+use crate::service::config::{PublishRequest, NewGrayVersion};
 use domain::config::{LABEL_PRIORITY, label_terms};
 use engine::error::Result;
 
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
-    let (caller, request, params) = (call.immediate_caller()?, call.request, &call.params);
+    let (caller, request, params) = (call.caller_for_immediate_publish()?, call.request, &call.params);
     // Nacos reads these two values from headers. They are also accepted as parameters, which are easier to send and
     // used by clients of r-nacos.
     let header_or = |name: &str| {
@@ -25,7 +25,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     };
     let cas_md5 = header_or("casMd5");
     let beta_ips = header_or("betaIps");
-    let new = NewConfig {
+    let new = PublishRequest {
         name: names::raw_config_name(params),
         content,
         tag: params.get("tag"),
@@ -33,7 +33,7 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
         beta_ips: beta_ips.as_deref(),
         cas_md5: cas_md5.as_deref(),
         app_name: params.get("appName"),
-        config_tags: params.list(&["config_tags", "configTags"]),
+        config_tags: params.joined_values(&["config_tags", "configTags"]),
         description: params.get("desc"),
         purpose: params.get("use"),
         effect: params.get("effect"),

@@ -8,7 +8,7 @@ use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
 
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{Reply, TEXT, no_cache};
+use crate::http::reply::{Reply, TEXT, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
@@ -56,7 +56,7 @@ impl ConfigRenderer {
 pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Result<HandlerOutput> {
     let tag = call.params.get("tag");
     check_tag(tag)?;
-    let client = request_client(call.request);
+    let client = gray_match_properties(call.request);
     if !is_linearizable_by_default(call.services, &call.params)? {
         return show.render(
             call.services,
@@ -93,13 +93,13 @@ fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Resul
 }
 
 /// The client properties that gray rules match against.
-struct RequestClient {
+struct GrayMatchProperties {
     ip: String,
     tag: Option<String>,
 }
 
-fn request_client(request: &Request) -> RequestClient {
-    RequestClient {
+fn gray_match_properties(request: &Request) -> GrayMatchProperties {
+    GrayMatchProperties {
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),
     }
@@ -107,7 +107,7 @@ fn request_client(request: &Request) -> RequestClient {
 
 fn read_served_version(
     services: &Services,
-    client: RequestClient,
+    client: GrayMatchProperties,
     key: &ConfigKey,
     tag: Option<&str>,
 ) -> Result<Option<ServedVersion>> {
@@ -116,19 +116,19 @@ fn read_served_version(
         tag: client.tag.as_deref(),
         labels: None,
     };
-    reject_uncertain_not_found(services, services.configs.read(key, tag, &client))
+    reject_stale_not_found(services, services.configs.read(key, tag, &client))
 }
 
 /// Reads a config with all its attributes. Must be called on a blocking thread.
 pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
-    reject_uncertain_not_found(services, services.configs.detail(key)?)
+    reject_stale_not_found(services, services.configs.detail(key)?)
 }
 
 /// Rejects a "not found" result if this node has not caught up with the leader, because a client that
 /// receives it deletes its cached config.
-fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
+fn reject_stale_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
-        None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
+        None if !services.cluster.readiness.is_up_to_date() => Err(Error::Unavailable(
             "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
              try again later!"
                 .to_owned(),
@@ -174,7 +174,7 @@ fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> H
     headers.insert(CONFIG_TYPE, HeaderValue::from_static(attributes.kind.as_str()));
     insert_header(&mut headers, CONTENT_MD5, md5.as_bytes());
     insert_header(&mut headers, LAST_MODIFIED, modified.as_bytes());
-    no_cache(&mut headers);
+    disable_caching(&mut headers);
     if encrypted_data_key.is_empty() {
         headers.insert(ENCRYPTED_DATA_KEY, HeaderValue::from_static(""));
     } else {

@@ -99,7 +99,7 @@ pub(super) fn build_release(
 }
 
 /// The caller with its release options, which may be in the body or in parameters.
-fn release_caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
+fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     let mut caller = call.caller_with_release_options()?;
     let routing = &mut caller.release_options;
     for (given, text) in [
@@ -138,7 +138,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
     {
         return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
     }
-    let caller = release_caller(&call, &body)?;
+    let caller = caller_for_release(&call, &body)?;
     let services = Arc::clone(call.services);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {

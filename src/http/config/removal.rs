@@ -37,7 +37,7 @@ fn remove_v1(call: Call<'_>) -> Result<HandlerOutput> {
     if params.get("beta") != Some("true") {
         return remove(call);
     }
-    let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
+    let (caller, services) = (call.caller_for_immediate_publish()?, Arc::clone(call.services));
     let stopped = RestResult {
         code: 200,
         message: Some("stop beta ok"),
@@ -65,7 +65,7 @@ fn stop_beta(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 pub(super) fn remove_gray_version(call: &Call<'_>, variant: VersionSelector) -> Result<HandlerOutput> {
-    let (key, caller) = (call.config_key()?, call.immediate_caller()?);
+    let (key, caller) = (call.config_key()?, call.caller_for_immediate_publish()?);
     let services = Arc::clone(call.services);
     call.await_and_reply_success(
         async move { services.configs.remove(key, variant, &caller).await },
@@ -80,12 +80,12 @@ fn remove_batch(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Removes the configs listed in `ids` and responds with `done`.
 fn remove_by_ids(call: &Call<'_>, done: impl Serialize + Send + 'static) -> Result<HandlerOutput> {
-    let ids = parse_config_ids(&call.params.list(&["ids"]).ok_or(Error::Missing {
+    let ids = parse_config_ids(&call.params.joined_values(&["ids"]).ok_or(Error::Missing {
         name: "ids",
         kind: "List",
     })?)?;
     let ids = selected_ids(call, &ids, Action::Write)?;
-    let (caller, services) = (call.immediate_caller()?, Arc::clone(call.services));
+    let (caller, services) = (call.caller_for_immediate_publish()?, Arc::clone(call.services));
     call.await_and_reply_success(
         async move { services.configs.remove_by_ids(&ids, &caller).await },
         done,

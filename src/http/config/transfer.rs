@@ -43,7 +43,7 @@ fn export(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Like [`export`], with the IDs in a form. Thousands of IDs are too long for a GET request.
 fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
-    let ids = call.params.list(&["ids"]);
+    let ids = call.params.joined_values(&["ids"]);
     if ids.is_none_or(|ids| ids.trim().is_empty()) {
         return Err(Error::missing_parameter("ids"));
     }
@@ -54,7 +54,7 @@ fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOutput> {
     let params = &call.params;
     let text = |names: &[&str]| params.first_present(names).unwrap_or_default();
-    let chosen = params.list(&["ids"]).filter(|ids| !ids.trim().is_empty());
+    let chosen = params.joined_values(&["ids"]).filter(|ids| !ids.trim().is_empty());
     let chosen = chosen.map(|list| parse_config_ids(&list)).transpose()?;
     let namespace = requested_namespace(call)?;
     let chosen = chosen.map(|ids| selection::selected_ids(call, &ids, Action::Read));
@@ -63,7 +63,7 @@ pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<Ha
         call.services.configs.check_exportable(ids)?;
     }
     let visible = match &chosen {
-        Some(_) => VisibilityFilter::everything(),
+        Some(_) => VisibilityFilter::allow_all(),
         None => call.visibility_filter(Kind::Config, Some(&namespace))?,
     };
     let query = Query {
@@ -104,7 +104,7 @@ fn validate_namespace(namespace: Option<&str>) -> Result<NamespaceId> {
 /// Parses the options of an import and checks that the caller has permission for the whole namespace.
 fn parse_import_target(call: &Call<'_>, namespace: NamespaceId) -> Result<ImportTarget> {
     let caller = call.caller_with_release_options()?;
-    let everything = Resource::all(Kind::Config, namespace.as_str());
+    let everything = Resource::all_in_namespace(Kind::Config, namespace.as_str());
     call.services.configs.releases.check_permission(
         &caller,
         everything,
@@ -158,13 +158,13 @@ fn empty_import_reply(dialect: Dialect, reason: EmptyImportReason, data: Value) 
 }
 
 /// The response to a completed import or copy. `message` is shown in v1.
-fn transfer_success_reply(
+fn import_or_clone_reply(
     dialect: Dialect,
     message: &'static str,
     done: &TransferResult,
     release: Option<u64>,
 ) -> Reply {
-    let mut data = transfer_result_json(done);
+    let mut data = import_result_json(done);
     if let Some(id) = release {
         data["release"] = id.into();
     }
@@ -180,7 +180,7 @@ fn reply_with_code(dialect: Dialect, code: i32, message: &'static str, data: Val
 }
 
 /// The `data` field of an import or clone response. Empty lists are omitted.
-fn transfer_result_json(done: &TransferResult) -> Value {
+fn import_result_json(done: &TransferResult) -> Value {
     let mut data = json!({"succCount": done.written, "skipCount": done.skipped.len()});
     let lists = [
         ("failData", json!(done.failed)),
@@ -252,7 +252,7 @@ pub(super) fn import(call: Call<'_>) -> Result<HandlerOutput> {
             Err(ArchiveError::Manifest(reason)) => return none(EmptyImportReason::Manifest, reason),
         };
         match services.configs.import(archive, &target).await {
-            Ok(transferred) => Ok(transfer_success_reply(
+            Ok(transferred) => Ok(import_or_clone_reply(
                 dialect,
                 "import success",
                 &transferred,
@@ -306,7 +306,7 @@ impl ClonedConfigJson {
 /// The target and source namespaces of a clone request. In API v3, `namespaceId` is the source if there is a
 /// `targetNamespaceId`, as in web consoles, and otherwise the target, as in tools. Without a source, configs
 /// of all namespaces are copied.
-fn clone_namespaces<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
+fn clone_target_and_source<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
     let (named, target) = (params.namespace(), params.get("targetNamespaceId"));
     match (dialect, target) {
         (Dialect::V3, Some(_)) => (params.get("sourceNamespaceId").or(named), target),
@@ -322,7 +322,7 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
         path if path.starts_with("/v3/") => "namespaceId",
         _ => "tenant",
     };
-    let (source, into) = clone_namespaces(&call.params, call.route.dialect);
+    let (source, into) = clone_target_and_source(&call.params, call.route.dialect);
     let into = validate_namespace(Some(into.ok_or(Error::missing_parameter(name))?))?;
     let (target, dialect) = (parse_import_target(&call, into)?, call.route.dialect);
     let chosen: Vec<ClonedConfigJson> = serde_json::from_slice(&call.request.body).map_err(|error| {
@@ -353,7 +353,7 @@ pub(super) fn clone_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, with_release) = (Arc::clone(call.services), call.includes_release_id()?);
     Ok(HandlerOutput::deferred(async move {
         match services.configs.clone_configs(&chosen, &target).await {
-            Ok(transferred) => Ok(transfer_success_reply(
+            Ok(transferred) => Ok(import_or_clone_reply(
                 dialect,
                 "Clone Completed Successfully",
                 &transferred,

@@ -8,7 +8,7 @@ use super::attributes::AttributesJson;
 use super::reading::{ConfigRenderer, headers_and_content, read};
 use super::{publishing, transfer};
 use crate::http::dialect::Dialect;
-use crate::http::form::NamespaceSpelling;
+use crate::http::form::DefaultNamespaceId;
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
 use crate::http::names;
 use crate::http::pagination::{PageJson, parse_page};
@@ -47,7 +47,7 @@ fn get(call: Call<'_>) -> Result<HandlerOutput> {
         return call.reply(RestResult {
             code: 200,
             message: Some("query beta ok"),
-            data: beta.map(|gray| GrayJson::new(&gray, call.params.namespace_spelling()).to_value()),
+            data: beta.map(|gray| GrayJson::new(&gray, call.params.default_namespace_id()).to_value()),
         });
     }
     read(
@@ -122,7 +122,7 @@ fn search(call: &Call<'_>, mode: &str) -> Result<HandlerOutput> {
         key: !accurate && !by_tags,
         kind: !(accurate && by_tags),
     };
-    let spelling = params.namespace_spelling();
+    let spelling = params.default_namespace_id();
     let write = move |services: &Services, list: &mut ListResponseWriter| {
         let found = services.configs.search(&query, page, &visible);
         list.reply(PageJson::with_lazy_items(&found, |entry| {
@@ -139,7 +139,7 @@ fn get_config_details(call: &Call<'_>) -> Result<HandlerOutput> {
     let (key, dialect, spelling) = (
         call.config_key()?,
         call.route.dialect,
-        call.params.namespace_spelling(),
+        call.params.default_namespace_id(),
     );
     Ok(HandlerOutput::blocking(call.services, move |services| {
         Ok(match super::reading::read_config_details(services, &key)? {
@@ -184,7 +184,7 @@ struct ConfigInfoJson<'a> {
 }
 
 impl ConfigInfoJson<'_> {
-    fn new(entry: &Entry, columns: OptionalColumns, spelling: NamespaceSpelling) -> ConfigInfoJson<'_> {
+    fn new(entry: &Entry, columns: OptionalColumns, spelling: DefaultNamespaceId) -> ConfigInfoJson<'_> {
         let key = &*entry.attributes.encrypted_data_key;
         ConfigInfoJson {
             id: entry.id.0.to_string(),
@@ -194,7 +194,7 @@ impl ConfigInfoJson<'_> {
             // As in Nacos, the MD5 is null in lists.
             md5: None,
             encrypted_data_key: (columns.key || !key.is_empty()).then_some(key),
-            tenant: spelling.namespace_for(&entry.key),
+            tenant: spelling.id_for_response(&entry.key),
             app_name: &entry.attributes.app_name,
             r#type: columns.kind.then_some(entry.attributes.kind.as_str()),
         }
@@ -218,7 +218,7 @@ struct ConfigAllInfoJson<'a> {
 }
 
 impl<'a> ConfigAllInfoJson<'a> {
-    fn new(detail: &'a EntryWithAuthor, spelling: NamespaceSpelling) -> ConfigAllInfoJson<'a> {
+    fn new(detail: &'a EntryWithAuthor, spelling: DefaultNamespaceId) -> ConfigAllInfoJson<'a> {
         let entry = &detail.entry;
         ConfigAllInfoJson {
             id: entry.id.0.to_string(),
@@ -227,7 +227,7 @@ impl<'a> ConfigAllInfoJson<'a> {
             content: String::from_utf8_lossy(&entry.content),
             md5: entry.md5_hex.as_str(),
             encrypted_data_key: &entry.attributes.encrypted_data_key,
-            tenant: spelling.namespace_for(&entry.key),
+            tenant: spelling.id_for_response(&entry.key),
             app_name: &entry.attributes.app_name,
             advance: ConfigAdvanceInfoJson::from(detail),
         }
@@ -294,7 +294,7 @@ struct GrayJson<'a> {
 }
 
 impl<'a> GrayJson<'a> {
-    fn new(gray: &'a Gray, spelling: NamespaceSpelling) -> GrayJson<'a> {
+    fn new(gray: &'a Gray, spelling: DefaultNamespaceId) -> GrayJson<'a> {
         GrayJson {
             id: gray.id.0.to_string(),
             data_id: gray.key.data_id(),
@@ -302,7 +302,7 @@ impl<'a> GrayJson<'a> {
             content: String::from_utf8_lossy(&gray.content),
             md5: gray.md5_hex.as_str(),
             encrypted_data_key: empty_to_null(&gray.attributes.encrypted_data_key),
-            tenant: spelling.namespace_for(&gray.key),
+            tenant: spelling.id_for_response(&gray.key),
             app_name: &gray.attributes.app_name,
             r#type: None,
             beta_ips: &gray.rule.expression,

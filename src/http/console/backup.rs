@@ -34,7 +34,7 @@ fn backup(call: Call<'_>) -> Result<HandlerOutput> {
         users: call.params.flag("users")?.unwrap_or(true),
         secrets: call.params.flag("secrets")?.unwrap_or(true),
     };
-    call.services.operation.backups.check_tables()?;
+    call.services.operation.backups.check_for_corruption()?;
     Ok(download(&call, scope))
 }
 

@@ -32,7 +32,7 @@ fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
     // A user who may not read any config still sees the services.
     let config = call
         .visibility_filter(Kind::Config, None)
-        .unwrap_or_else(|_| VisibilityFilter::nothing());
+        .unwrap_or_else(|_| VisibilityFilter::deny_all());
     call.reply_expensive_read(move |services| {
         let found = services.service_dependencies(&service, &naming, &config);
         Ok(dependencies_json(

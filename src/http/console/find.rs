@@ -16,7 +16,7 @@ use crate::http::pagination::{PageJson, page_range, parse_page_v3};
 use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, Order};
+use crate::service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchPattern;
@@ -85,8 +85,8 @@ fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
         kinds: params.list_elements("type"),
         without_ai: excludes_ai_configs(params)?,
         order: match &*trimmed_param(params, "order") {
-            "" | "changed" => Order::Changed,
-            "name" => Order::Name,
+            "" | "changed" => SortOrder::Changed,
+            "name" => SortOrder::Name,
             other => {
                 return Err(Error::Invalid(format!(
                     "invalid order '{other}': expected changed or name"

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use migration::sync_base::Row;
+use migration::sync_base::LastSyncedJson;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;
@@ -15,40 +15,40 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/follow"           Operator      Log V3 status;
+    Get    "/v3/console/rnacos/follow"           Operator      Log V3 get_sync_status;
     Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
-    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 control_sync;
+    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 apply_sync_action;
     Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish_sync;
-    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_sync_base;
-    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_sync_base;
-    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_sync_bases;
+    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_last_synced_state;
+    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_last_synced_state;
+    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_last_synced_states;
     Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
-    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 remaining_clients;
-    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 site_info;
+    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
+    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
 };
 
 /// Maximum size of a request that writes the last-synced state of configs and instances.
 const SYNC_BASE_BYTES_MAX: usize = 4 << 20;
 
 /// Returns the registry sync task and its progress; `null` if there is none.
-fn status(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.migration.follow.status())
 }
 
-/// Returns the last-synced state of each config and instance, as a list of [`Row`]s.
-fn get_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
+/// Returns the last-synced state of each config and instance, as a list of [`LastSyncedJson`]s.
+fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
-        let base = services.migration.follow.sync_base()?;
+        let base = services.migration.follow.last_synced_state()?;
         Ok(Vec::from_iter(
             base.iter()
-                .map(|it| Row::new(&it.key, Some(it.md5s), it.registry)),
+                .map(|it| LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)),
         ))
     })
 }
 
-/// Updates the last-synced state of configs and instances. The body is a JSON list of [`Row`]s, which are
+/// Updates the last-synced state of configs and instances. The body is a JSON list of [`LastSyncedJson`]s, which are
 /// stored or removed.
-fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
+fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     if call.request.body.len() > SYNC_BASE_BYTES_MAX {
         return Err(Error::Invalid(format!(
             "the request body is larger than {SYNC_BASE_BYTES_MAX} bytes: send the entries in batches"
@@ -57,20 +57,20 @@ fn store_sync_base(call: Call<'_>) -> Result<HandlerOutput> {
     let invalid = |reason: &dyn std::fmt::Display| {
         Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
     };
-    let rows: Vec<Row> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
+    let rows: Vec<LastSyncedJson> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
     let entries = rows
         .iter()
         .map(|row| row.parse().map_err(|reason| invalid(&reason)));
     let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
     call.await_and_reply_success(
-        async move { services.migration.follow.store_base(entries).await },
+        async move { services.migration.follow.store_last_synced_state(entries).await },
         true,
     )
 }
 
 /// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
 /// at the address `source`.
-fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
+fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
     let registry = RegistryId::from_address(
         call.params
             .get("source")
@@ -84,7 +84,7 @@ fn merge_sync_bases(call: Call<'_>) -> Result<HandlerOutput> {
     let aliases =
         aliases.ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
     let follow = Arc::clone(&call.services.migration.follow);
-    call.await_and_reply_success(async move { follow.merge_bases(&aliases, registry).await }, true)
+    call.await_and_reply_success(async move { follow.merge_last_synced_states(&aliases, registry).await }, true)
 }
 
 /// Previews the initial writes of [`start_sync`] with the same parameters.
@@ -155,7 +155,7 @@ fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
 
 /// Controls the registry sync. `action` is `pause`, `resume`, `confirm` (applies pending deletions) or
 /// `dismiss` (discards the config versions overwritten in conflicts).
-fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
+fn apply_sync_action(call: Call<'_>) -> Result<HandlerOutput> {
     let action = call
         .params
         .get("action")
@@ -180,12 +180,12 @@ fn control_sync(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Returns the information that another rnacos cluster needs before it replicates from this cluster.
-fn site_info(call: Call<'_>) -> Result<HandlerOutput> {
+fn get_replication_info(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.migration.follow.site_info())
 }
 
 /// The clients that still use the remote registry.
-fn remaining_clients(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_unmigrated_clients(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move { services.migration.follow.remaining_clients().await })
 }

@@ -71,7 +71,7 @@ fn import(call: Call<'_>) -> Result<HandlerOutput> {
         Ok(ImportResultsJson {
             results,
             met: importer.suppressed_warning_topics(),
-            stores_base: follow.supports_sync_base(),
+            stores_base: follow.supports_last_synced_state(),
         })
     })
 }

@@ -7,15 +7,15 @@ use serde::Serialize;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost_services::{LossResolution, LostService, ServiceLoss};
+use crate::service::naming::lost_services::{OutageResolution, LostService, ServiceOutage};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 list_service_losses;
-    Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss_lost_service;
+    Get    "/v3/console/rnacos/services/lost" NamingList  Nothing V3 list_service_outages;
+    Delete "/v3/console/rnacos/services/lost" NamingWrite Nothing V3 dismiss_outage_alert;
     Delete "/v3/console/rnacos/services/kept" OperatorWrite Nothing V3 drop_retained_instances;
 };
 
@@ -89,7 +89,7 @@ fn lost_service_json(lost: &LostService, configs: &VisibilityFilter) -> LostServ
 }
 
 /// Lists the periods since `fromMs` in which a service had lost all instances, including those that have ended.
-fn list_service_losses(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_service_outages(call: Call<'_>) -> Result<HandlerOutput> {
     let from_ms = call.params.number("fromMs", "long")?.unwrap_or(0);
     let visible = call.visibility_filter(Kind::Naming, None)?;
     let all = call
@@ -97,25 +97,25 @@ fn list_service_losses(call: Call<'_>) -> Result<HandlerOutput> {
         .naming
         .subscribers
         .lost
-        .losses_since(from_ms, &visible);
+        .outages_since(from_ms, &visible);
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
     call.reply(
         all.iter()
-            .map(|one| service_loss_json(one, &configs))
+            .map(|one| service_outage_json(one, &configs))
             .collect::<Vec<_>>(),
     )
 }
 
-fn service_loss_json(loss: &ServiceLoss, configs: &VisibilityFilter) -> LossJson {
+fn service_outage_json(loss: &ServiceOutage, configs: &VisibilityFilter) -> LossJson {
     LossJson {
         lost: lost_service_json(&loss.lost, configs),
         end_ms: loss.end.map(|(end_ms, _)| end_ms),
-        is_dismissed: loss.end.map(|(_, how)| how == LossResolution::Dismissed),
+        is_dismissed: loss.end.map(|(_, how)| how == OutageResolution::Dismissed),
     }
 }
 
 /// Dismisses the alert for a service that has lost all its instances.
-fn dismiss_lost_service(call: Call<'_>) -> Result<HandlerOutput> {
+fn dismiss_outage_alert(call: Call<'_>) -> Result<HandlerOutput> {
     let (service, services) = (call.service_key()?, Arc::clone(call.services));
     let dismissed = async move {
         services.naming.subscribers.dismiss_lost_service(&service).await;

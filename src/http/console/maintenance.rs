@@ -90,7 +90,7 @@ fn set_instances_enabled(call: Call<'_>) -> Result<HandlerOutput> {
         let count = services
             .naming
             .registry
-            .enable_instances(chosen, enabled, until_ms, &caller)
+            .set_instances_enabled(chosen, enabled, until_ms, &caller)
             .await?;
         Ok(UpdatedInstancesJson { count, until_ms })
     })

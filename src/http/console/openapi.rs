@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use migration::item::Item;
-use migration::sync_base::Row;
+use migration::sync_base::LastSyncedJson;
 
 use super::backup::ScheduledBackupsJson;
 use super::cluster::ClusterClientsJson;
@@ -23,7 +23,7 @@ use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
-    Encoded, NAMESPACE, Operation, PAGE, Parameter, Response, data, operations, parameters,
+    JsonEncoded, NAMESPACE, Operation, PAGE, Parameter, Response, v3_json, operations, parameters,
 };
 use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
@@ -85,7 +85,7 @@ const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
     Optional "secret": String, "The secret used to sign webhook requests.";
     Optional "form": Format, "The payload format of the webhook.";
     Optional "language": Language, "The language of the chat messages that the webhook sends.";
-    Optional "filter": Encoded<WebhookFilter>,
+    Optional "filter": JsonEncoded<WebhookFilter>,
         "A JSON object that selects the events that trigger the webhook.";
     Optional "on": bool, "Whether the webhook is enabled.";
 };
@@ -136,10 +136,10 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     /// Returns the user of the session cookie, and whether a login is required.
     Get "/v3/console/rnacos/session" getSession {
         Optional "active": bool, "Renews the session if half of its lifetime has passed.";
-    } => data::<SessionJson<'_>>();
+    } => v3_json::<SessionJson<'_>>();
 
     /// Ends the session that the cookie identifies.
-    Delete "/v3/console/rnacos/session" endSession => data::<bool>();
+    Delete "/v3/console/rnacos/session" endSession => v3_json::<bool>();
 
     /// Searches configs.
     Get "/v3/console/rnacos/configs" searchConfigs [SEARCH, WITHOUT_AI, PAGE] {
@@ -150,13 +150,13 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "order": String, "Sort order: `changed` (the default) or `name`.";
         Optional "withText": bool,
             "Includes the full content of each config that matches the `content` filter.";
-    } => data::<Page<FoundConfigJson<'_>>>();
+    } => v3_json::<Page<FoundConfigJson<'_>>>();
 
     /// Lists the configs that differ between two namespaces.
     Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGE] {
         Required "from": String, "The source namespace.";
         Required "to": String, "The target namespace.";
-    } => data::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
+    } => v3_json::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
 
     /// Lists the configs of several namespaces side by side.
     Get "/v3/console/rnacos/configs/stages" compareEnvironments [WITHOUT_AI, PAGE] {
@@ -166,82 +166,82 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
             "Filters by comparison result: `same`, `differs`, `missing`, `unequal` or `unknown`.";
         Optional "overlapping": bool, "Whether a config that is missing from some namespaces can also count as different.";
         Optional "withText": bool, "Includes the contents of configs that differ between the namespaces.";
-    } => data::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
+    } => v3_json::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
     /// Lists deleted configs.
     Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [WITHOUT_AI, PAGE] {
         Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
-    } => data::<Page<DeletedConfigJson<'_>>>();
+    } => v3_json::<Page<DeletedConfigJson<'_>>>();
 
     /// Lists the listeners of a config, and whether they have the newest version.
     Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG] {
         Optional "first": u32, "Maximum number of listeners in the list. Outdated ones come first.";
-    } => data::<ClusterDeliveryStatus>();
+    } => v3_json::<ClusterDeliveryStatus>();
 
     /// Notifies the listeners that do not have the latest version of a config.
-    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => data::<NotifiedListenersJson>();
+    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => v3_json::<NotifiedListenersJson>();
 
     /// Returns the listeners that a gray rule matches.
     Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG] {
         Required "grayType": String, "The type of the gray release rule.";
         Required "grayMatchRuleExp": String, "The match expression of the gray release rule.";
         Hidden "grayRuleExp": String, "An alias of `grayMatchRuleExp`.";
-    } => data::<GrayRuleMatches>();
+    } => v3_json::<GrayRuleMatches>();
 
     /// Returns the user's permissions on a config.
-    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG] => data::<ConfigPermissionsJson>();
+    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG] => v3_json::<ConfigPermissionsJson>();
 
     /// Searches MCP servers, agents, prompts and skills.
     Get "/v3/console/rnacos/ai" searchAiRegistry [SEARCH, PAGE] {
         Optional "kind": String, "Filters by resource type: `mcpServer`, `agent`, `prompt` or `skill`.";
-    } => data::<Page<AiSearchHit>>();
+    } => v3_json::<Page<AiSearchHit>>();
 
     /// Lists the settings and rules of the namespaces.
-    Get "/v3/console/rnacos/namespaces" listNamespaceSettings => data::<Vec<NamespaceSettingsView>>();
+    Get "/v3/console/rnacos/namespaces" listNamespaceSettings => v3_json::<Vec<NamespaceSettingsView>>();
 
     /// Changes the settings of a namespace. One of `colour`, `allow` and `forbid` is required.
     Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE] {
         Optional "colour": String,
             "Colour of the namespace in the console (see `Colour`). An empty value removes it.";
-        Optional "allow": Encoded<BTreeSet<String>>,
+        Optional "allow": JsonEncoded<BTreeSet<String>>,
             "A JSON array of config keys to add to the expected differences between namespaces.";
-        Optional "forbid": Encoded<BTreeSet<String>>,
+        Optional "forbid": JsonEncoded<BTreeSet<String>>,
             "A JSON array of config keys to remove from the expected differences between namespaces.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Counts the stored items of each kind in a namespace.
-    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE] => data::<BTreeMap<StoredKind, usize>>();
+    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE] => v3_json::<BTreeMap<StoredKind, usize>>();
 
     /// Searches services.
     Get "/v3/console/rnacos/services" searchServices [SEARCH, PAGE] {
         Optional "groupName": String, "Filters by group.";
         Optional "instance": String, "Filters by the address of an instance.";
         Optional "withInstances": String, "`true` omits services without instances.";
-    } => data::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
+    } => v3_json::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
 
     /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
-        Required "services": Encoded<Vec<[String; 3]>>,
+        Required "services": JsonEncoded<Vec<[String; 3]>>,
             "The services to query, as a JSON array of `[namespace, group, name]` arrays.";
-    } => data::<Vec<ServiceStats>>();
+    } => v3_json::<Vec<ServiceStats>>();
 
     /// Returns the callers and dependencies of a service.
-    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE] => data::<DependenciesJson>();
+    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE] => v3_json::<DependenciesJson>();
 
     /// Returns the DNS name of a service, or the reason why it has none.
-    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE] => data::<ServiceDnsJson<'_>>();
+    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE] => v3_json::<ServiceDnsJson<'_>>();
 
     /// Lists services that have lost their last instance without a deregistration.
     Get "/v3/console/rnacos/services/lost" listLostServices {
         Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
-    } => data::<Vec<LossJson>>();
+    } => v3_json::<Vec<LossJson>>();
 
     /// Dismisses the alert for a service that has lost all its instances.
-    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => data::<String>();
+    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => v3_json::<String>();
 
     /// Removes the instances that stayed registered after the proxy in front of their clients failed, and
     /// returns their number.
-    Delete "/v3/console/rnacos/services/kept" dropRetainedInstances => data::<usize>();
+    Delete "/v3/console/rnacos/services/kept" dropRetainedInstances => v3_json::<usize>();
 
     /// Searches the instances of all services by address.
     Get "/v3/console/rnacos/machines" searchInstances {
@@ -249,46 +249,46 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "exact": bool, "Whether the address must match exactly.";
         Optional "out": bool, "Returns only instances that were taken offline.";
         Optional "warn": bool, "Adds the header `x-rnacos-warning` if the user may not read all services.";
-    } => data::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
+    } => v3_json::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
 
     /// Takes instances offline, or brings them online.
     Put "/v3/console/rnacos/instances" setInstancesEnabled {
         Required "enabled": bool, "Set to `false` to take the instances offline.";
-        Required "instances": Encoded<Vec<InstanceRefJson>>, "A JSON array of the instances to update.";
+        Required "instances": JsonEncoded<Vec<InstanceRefJson>>, "A JSON array of the instances to update.";
         Optional "seconds": u32, "Brings the instances online again after this many seconds.";
-    } => data::<UpdatedInstancesJson>();
+    } => v3_json::<UpdatedInstancesJson>();
 
     /// Lists the members of the cluster.
-    Get "/v3/console/rnacos/members" listMembers => data::<Vec<MemberState>>();
+    Get "/v3/console/rnacos/members" listMembers => v3_json::<Vec<MemberState>>();
 
     /// Removes a member from the cluster.
     Delete "/v3/console/rnacos/members" removeMember {
         Required "node": u64, "The ID of the node to remove.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Transfers the leadership to a node.
     Post "/v3/console/rnacos/leader" transferLeadership {
         Required "node": u64, "The ID of the node that becomes the leader.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Returns the recent load of each node.
     Get "/v3/console/rnacos/trends" getTrends {
         Optional "range": String, "Time range: `hour` (the default) or `day`.";
-    } => data::<Vec<NodeTrend>>();
+    } => v3_json::<Vec<NodeTrend>>();
 
     /// Lists the gRPC connections of all nodes.
-    Get "/v3/console/rnacos/clients" listClients [CLIENT_FILTER] => data::<ClusterClientsJson>();
+    Get "/v3/console/rnacos/clients" listClients [CLIENT_FILTER] => v3_json::<ClusterClientsJson>();
 
     /// Lists the gRPC connections of all nodes, grouped by process.
     Get "/v3/console/rnacos/clients/processes" listClientProcesses [CLIENT_FILTER, PAGE] {
         Optional "id": String, "Returns only the client process that owns the connection with this ID.";
-    } => data::<ProcessPageJson>();
+    } => v3_json::<ProcessPageJson>();
 
     /// Lists the clients that caused the most load in the last few minutes.
-    Get "/v3/console/rnacos/clients/busiest" listBusiestClients => data::<ClusterBusiestClients>();
+    Get "/v3/console/rnacos/clients/busiest" listBusiestClients => v3_json::<ClusterBusiestClients>();
 
     /// Lists the rate and connection limits for clients.
-    Get "/v3/console/rnacos/limits" listLimits => data::<Vec<NumberedLimit>>();
+    Get "/v3/console/rnacos/limits" listLimits => v3_json::<Vec<NumberedLimit>>();
 
     /// Adds a rate or connection limit for clients.
     Post "/v3/console/rnacos/limits" createLimit {
@@ -300,12 +300,12 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "observe": bool, "Only counts violations, without enforcing the limit.";
         Optional "seconds": u32, "Number of seconds until the client limit expires.";
         Hidden "observes": bool, "An alias of `observe`.";
-    } => data::<CreatedLimitJson>();
+    } => v3_json::<CreatedLimitJson>();
 
     /// Removes a client rate or connection limit.
     Delete "/v3/console/rnacos/limits" deleteLimit {
         Required "number": u32, "The ID of the client limit.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Downloads a backup.
     Get "/v3/console/rnacos/backup" downloadBackup {
@@ -319,46 +319,46 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => Response::Media("application/octet-stream");
 
     /// Returns the settings and results of the automatic backups of this node.
-    Get "/v3/console/rnacos/backups" getScheduledBackups => data::<ScheduledBackupsJson>();
+    Get "/v3/console/rnacos/backups" getScheduledBackups => v3_json::<ScheduledBackupsJson>();
 
     /// Lists webhooks.
-    Get "/v3/console/rnacos/webhooks" listWebhooks => data::<Vec<HookStatus>>();
+    Get "/v3/console/rnacos/webhooks" listWebhooks => v3_json::<Vec<HookStatus>>();
 
     /// Adds a webhook.
     Post "/v3/console/rnacos/webhooks" createWebhook [WEBHOOK_OPTIONS] {
         Required "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
-    } => data::<CreatedWebhookJson>();
+    } => v3_json::<CreatedWebhookJson>();
 
     /// Changes a webhook.
     Put "/v3/console/rnacos/webhooks" updateWebhook [WEBHOOK, WEBHOOK_OPTIONS] {
         Optional "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Removes a webhook.
-    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => data::<bool>();
+    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => v3_json::<bool>();
 
     /// Lists the recent delivery attempts of a webhook.
-    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => data::<Vec<DeliveryAttempt>>();
+    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => v3_json::<Vec<DeliveryAttempt>>();
 
     /// Resumes webhook deliveries after the server has stopped retrying.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
         Optional "skip": bool, "Skips the webhook events that have not been delivered yet.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Sends a test message to a webhook, and returns the response of the receiver.
-    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => data::<ReceiverResponse>();
+    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => v3_json::<ReceiverResponse>();
 
     /// Imports a list of configs, services, users and other items from another registry.
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
         Optional "message": String, "The change message recorded in the config history.";
         Optional "source": String,
             "Address of the source registry, under which the checksums of imported items are recorded.";
-    } => data::<ImportResultsJson>();
+    } => v3_json::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
-    Get "/v3/console/rnacos/import/job" getImportJob => data::<Option<JobStatus>>();
+    Get "/v3/console/rnacos/import/job" getImportJob => v3_json::<Option<JobStatus>>();
 
     /// Starts an import from another registry.
     Post "/v3/console/rnacos/import/job" startImportJob [IMPORT_OPTIONS] {
@@ -371,43 +371,43 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
         Optional "users": bool, "Set to `false` to omit users, roles and permissions.";
         Optional "decrypt": bool, "Decrypts encrypted configs.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Cancels the import job. Data that was already written is kept.
-    Delete "/v3/console/rnacos/import/job" cancelImportJob => data::<bool>();
+    Delete "/v3/console/rnacos/import/job" cancelImportJob => v3_json::<bool>();
 
     /// Returns the registry sync task and its progress, or null if there is none.
-    Get "/v3/console/rnacos/follow" getSync => data::<Option<SyncStatus>>();
+    Get "/v3/console/rnacos/follow" getSync => v3_json::<Option<SyncStatus>>();
 
     /// Starts a sync with a remote registry.
-    Post "/v3/console/rnacos/follow" startSync [SYNC] => data::<bool>();
+    Post "/v3/console/rnacos/follow" startSync [SYNC] => v3_json::<bool>();
 
     /// Previews what a new sync with a remote registry would write initially.
-    Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => data::<Preview>();
+    Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => v3_json::<Preview>();
 
     /// Pauses or resumes the registry sync, confirms pending deletions, or discards the config versions
     /// overwritten in conflicts.
     Put "/v3/console/rnacos/follow" controlSync {
         Required "action": String, "`pause`, `resume`, `confirm` or `dismiss`.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Ends the registry sync, unless clients still use the remote registry.
     Delete "/v3/console/rnacos/follow" finishSync {
         Optional "force": bool,
             "Ends the sync even if the remote registry still has clients, differs or is unreachable.";
-    } => data::<SyncEndJson>();
+    } => v3_json::<SyncEndJson>();
 
     /// Lists the clients that still use the remote registry.
-    Get "/v3/console/rnacos/follow/remaining" listRemainingClients => data::<Vec<RemainingClient>>();
+    Get "/v3/console/rnacos/follow/remaining" listRemainingClients => v3_json::<Vec<RemainingClient>>();
 
     /// Returns the information that another rnacos cluster needs before it replicates from this cluster.
-    Get "/v3/console/rnacos/follow/site" getSite => data::<SiteInfo>();
+    Get "/v3/console/rnacos/follow/site" getSite => v3_json::<SiteInfo>();
 
     /// Returns the MD5s that each item had when it was last synced with a remote registry.
-    Get "/v3/console/rnacos/follow/base" getSyncBase => data::<Vec<Row>>();
+    Get "/v3/console/rnacos/follow/base" getSyncBase => v3_json::<Vec<LastSyncedJson>>();
 
     /// Stores or removes the MD5s that items had when they were last synced with a remote registry.
-    Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<Row>) => data::<bool>();
+    Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<LastSyncedJson>) => v3_json::<bool>();
 
     /// Reassigns the last-synced state of items to another remote registry address.
     Put "/v3/console/rnacos/follow/base" mergeSyncBases {
@@ -415,5 +415,5 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
             "Address of the remote registry to which the last-synced state is reassigned.";
         Required "aliases": String,
             "Comma-separated IDs of the registries whose last-synced state is reassigned.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 };

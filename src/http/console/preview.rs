@@ -22,7 +22,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
-    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 denied_writes;
+    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 list_unwritable_configs;
     Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
     Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
     Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 list_listeners;
@@ -198,7 +198,7 @@ fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Returns the subset of the given configs that the user may not write, for tools that write in bulk.
 /// `configs` is a JSON list of pairs of group and Data ID. The configs need not exist.
-fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_unwritable_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.params.namespace().map(str::trim);
     domain::model::validate::namespace_id(namespace.unwrap_or_default())
         .map_err(|invalid| Error::Illegal(invalid.to_string()))?;

@@ -66,12 +66,12 @@ fn get_session(call: Call<'_>) -> Result<HandlerOutput> {
             ..Credentials::default()
         };
         let access = &services.access;
-        let mut who = access.identify(&credentials, from).await;
+        let mut who = access.authenticate(&credentials, from).await;
         // The user may have just logged in through another node.
         if let Err(denied) = who
-            && access.should_recheck(&credentials, denied).await
+            && access.catch_up_before_denial(&credentials, denied).await
         {
-            who = access.identify(&credentials, from).await;
+            who = access.authenticate(&credentials, from).await;
         }
         let who = who.unwrap_or_default();
         let user = (who != Identity::Anonymous).then(|| who.name().to_owned());

@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Format, HookChange, Language, WebhookFilter};
+use crate::service::webhooks::{Format, WebhookUpdate, Language, WebhookFilter};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
@@ -26,18 +26,18 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn list_deliveries(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, services) = (webhook_number(&call.params)?, Arc::clone(call.services));
+    let (number, services) = (webhook_id_param(&call.params)?, Arc::clone(call.services));
     call.reply_async(async move { services.operation.webhooks.deliveries(number).await })
 }
 
-fn webhook_number(params: &Params<'_>) -> Result<u32> {
+fn webhook_id_param(params: &Params<'_>) -> Result<u32> {
     form::parse_numeric_param(params.required("number")?, "int")
 }
 
 /// Parses a webhook's settings from the parameters `name`, `url`, `secret`, `form` (`plain`, `dingtalk`,
 /// `feishu`, `wecom` or `slack`), `language` (`en` or `zh`), `on`, and `filter`, a JSON object with `kinds`,
 /// `namespaceId`, `groupName` and `dataId`.
-fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
+fn parse_webhook_settings(params: &Params<'_>) -> Result<WebhookUpdate> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
         Format::from_name(name).ok_or_else(|| {
@@ -54,7 +54,7 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
         serde_json::from_str::<WebhookFilter>(filter)
             .map_err(|error| Error::Invalid(format!("filter must be a JSON object: {error}")))
     });
-    Ok(HookChange {
+    Ok(WebhookUpdate {
         name: text("name"),
         url: text("url"),
         secret: text("secret"),
@@ -76,7 +76,7 @@ pub(super) struct CreatedWebhookJson {
 
 /// Adds a webhook. Only this response contains the secret.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
-    let change = requested_hook_change(&call.params)?;
+    let change = parse_webhook_settings(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
@@ -86,8 +86,8 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
     let (number, change) = (
-        webhook_number(&call.params)?,
-        requested_hook_change(&call.params)?,
+        webhook_id_param(&call.params)?,
+        parse_webhook_settings(&call.params)?,
     );
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
@@ -97,7 +97,7 @@ fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+    let number = webhook_id_param(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.operation.webhooks.remove(number, &caller).await },
@@ -108,7 +108,7 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
 /// Resumes webhook delivery after the server has stopped retrying. With `skip=true`, pending changes are
 /// skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+    let number = webhook_id_param(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
@@ -119,7 +119,7 @@ fn resume(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// Sends a test message and returns the receiver's response.
 fn send_test_message(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+    let number = webhook_id_param(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_async(async move { services.operation.webhooks.send_test_message(number).await })
 }

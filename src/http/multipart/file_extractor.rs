@@ -54,7 +54,7 @@ impl FileExtractor {
     /// A part has no name.
     pub(in crate::http) fn push(&mut self, piece: &[u8], file: &mut Vec<u8>) -> Result<(), FormError> {
         self.pending.extend_from_slice(piece);
-        while self.step(file)? {}
+        while self.parse_step(file)? {}
         Ok(())
     }
 
@@ -74,7 +74,7 @@ impl FileExtractor {
     }
 
     /// Advances the parser by one step. Returns true if more progress may be possible.
-    fn step(&mut self, file: &mut Vec<u8>) -> Result<bool, FormError> {
+    fn parse_step(&mut self, file: &mut Vec<u8>) -> Result<bool, FormError> {
         if self.section == BodySection::Headers {
             let Some(end) = memmem::find(&self.pending, b"\r\n\r\n") else {
                 return Ok(false);

@@ -79,7 +79,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), name_and_description(&call)?);
+    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), parse_name_and_description(&call)?);
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
         // On this route, Nacos validates the namespace in a different layer, which returns a different error
@@ -104,7 +104,7 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// PUT: updates the name and description of a namespace.
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
-    let (id, (name, description)) = (namespace_id_param(&call)?, name_and_description(&call)?);
+    let (id, (name, description)) = (namespace_id_param(&call)?, parse_name_and_description(&call)?);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {
         services
@@ -125,7 +125,7 @@ fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-fn name_and_description(call: &Call<'_>) -> Result<(String, String)> {
+fn parse_name_and_description(call: &Call<'_>) -> Result<(String, String)> {
     let name = call.params.get("namespaceName");
     let name = name
         .filter(|name| !name.trim().is_empty())

@@ -42,7 +42,7 @@ pub(in crate::http) fn naming_rejection(
             return Some((status, String::new()));
         }
     }
-    if is_peer(request) {
+    if has_nacos_server_user_agent(request) {
         return None;
     }
     match switches.overridden_server_status {
@@ -61,7 +61,7 @@ pub(in crate::http) fn naming_rejection(
     }
 }
 
-fn is_peer(request: &Request) -> bool {
+fn has_nacos_server_user_agent(request: &Request) -> bool {
     let agent = request.header("user-agent").or(request.header("client-version"));
     agent.is_some_and(|agent| agent.starts_with(PEER_AGENT))
 }
@@ -73,7 +73,7 @@ pub(super) fn check_no_forwarding_loop(
     request: &Request,
     service: &ServiceKey,
 ) -> Result<()> {
-    if is_peer(request) && !services.naming.registry.is_responsible_for_service(service) {
+    if has_nacos_server_user_agent(request) && !services.naming.registry.is_responsible_for_service(service) {
         let from = request.peer.ip();
         return Err(Error::Invalid(format!(
             "receive invalid redirect request from peer {from}"

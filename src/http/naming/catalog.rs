@@ -23,7 +23,7 @@ pub(super) static ROWS: &[Route] = rows! {
 
 /// GET `/service`: a service with its settings and those of its clusters.
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let Some(described) = call.services.naming.registry.describe(&service) else {
         return Err(Error::NotFound(format!(
             "service {} is not found!",
@@ -70,12 +70,12 @@ struct ClusterJson<'a> {
 
 /// GET `/instances`: a page of the instances of a cluster.
 fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let cluster = call
         .params
         .get("clusterName")
         .ok_or(Error::missing_parameter("clusterName"))?;
-    let window = required_page_window(&call.params)?;
+    let window = required_page_range(&call.params)?;
     let (count, found) = call
         .services
         .naming
@@ -84,13 +84,13 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let site = call.services.migration.follow.remote_address();
     let list: Vec<_> = found
         .iter()
-        .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
+        .map(|found| InstanceJson::with_remote_registry(&service, found, site.as_deref()))
         .collect();
     call.reply(json!({"list": list, "count": count}))
 }
 
 /// `pageNo` and `pageSize`, which are both required.
-pub(super) fn required_page_window(params: &Params<'_>) -> Result<ListRange> {
+pub(super) fn required_page_range(params: &Params<'_>) -> Result<ListRange> {
     let number = |name: &'static str| match params.get(name) {
         None => Err(Error::Missing { name, kind: "int" }),
         Some(text) => parse_integer(text),
@@ -127,7 +127,7 @@ fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
     };
     let with_instances = flag_with_aliases(params, &["withInstances"]).unwrap_or(false);
     // In the Java server, missing values are 0, which means the first page with a size of 0.
-    let window = required_page_window(params)?;
+    let window = required_page_range(params)?;
     call.reply_with_list(move |services, list| {
         let (count, found) = services
             .naming

@@ -124,7 +124,7 @@ fn service_entry_json(service: &ServiceKey, name: &str, value: Value) -> Value {
 /// recorded from Nacos.
 fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let port = params.get("port").map(parse_number).transpose()?;
     let (Some(ip), Some(port)) = (params.get("ip"), port) else {
         return call.reply(Vec::<Value>::new());
@@ -150,7 +150,7 @@ pub(super) fn subscriber_port_filter(params: &Params<'_>) -> Result<Option<u16>>
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
 fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let port = subscriber_port_filter(&call.params)?;
     let found = call
         .services

@@ -90,7 +90,7 @@ fn service_entry_json(service: &ServiceKey, publisher: Value, subscriber: Value)
 
 /// GET `/service/publisher/list`: clients that have registered an instance.
 fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
     let found = call.services.naming.subscribers.service_publishers(
         &service,
@@ -105,7 +105,7 @@ fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
 fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let port = subscriber_port_filter(&call.params)?;
     let found = call
         .services

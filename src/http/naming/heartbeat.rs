@@ -95,7 +95,7 @@ fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint
     match params.get("beat").filter(|beat| !beat.trim().is_empty()) {
         None => Ok((place.endpoint()?, None)),
         Some(beat) => {
-            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.check(metadata_max)?;
+            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.validate(metadata_max)?;
             Ok((endpoint, Some(instance)))
         }
     }

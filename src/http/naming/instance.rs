@@ -87,7 +87,7 @@ pub(super) fn register(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service_key()?;
     let (endpoint, instance) =
-        new_instance(params)?.check(call.services.naming.registry.metadata_length_max())?;
+        new_instance(params)?.validate(call.services.naming.registry.metadata_length_max())?;
     let healthy = flag_with_aliases(params, &["healthy"]).unwrap_or(true);
     check_no_forwarding_loop(call.services, call.request, &service)?;
     let ephemeral = is_ephemeral(call.services, params);
@@ -136,7 +136,7 @@ pub(super) fn deregister(call: Call<'_>) -> Result<HandlerOutput> {
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
     let service = call.service_key()?;
     let (endpoint, instance) =
-        new_instance(&call.params)?.check(call.services.naming.registry.metadata_length_max())?;
+        new_instance(&call.params)?.validate(call.services.naming.registry.metadata_length_max())?;
     let kind = flag_with_aliases(&call.params, &["ephemeral"]).map(Kind::from_ephemeral);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     let updated = async move {

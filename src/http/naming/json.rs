@@ -71,7 +71,7 @@ impl<'a> InstanceJson<'a> {
     }
 
     /// An instance as shown to operators. `site` is the address of the remote registry that this cluster syncs with.
-    pub(super) fn with_site(
+    pub(super) fn with_remote_registry(
         service: &'a ServiceKey,
         found: &'a ListedInstance,
         site: Option<&'a str>,

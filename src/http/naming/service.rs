@@ -92,7 +92,7 @@ fn list_names(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// POST: creates a service for persistent instances.
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let threshold = call.params.number("protectThreshold", "float")?;
     let set = parse_service_settings(call.services, &call.params, threshold.unwrap_or(0.0))?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
@@ -128,7 +128,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// DELETE: deletes a service without instances.
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.naming.registry.delete_service(service, &caller).await },
@@ -155,8 +155,8 @@ pub(super) fn parse_service_settings(
 
 /// GET: a service with its clusters.
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
-    let described = call.services.naming.registry.require_description(&service)?;
+    let service = call.service_key_with_spring_errors()?;
+    let described = call.services.naming.registry.describe_or_not_found(&service)?;
     call.reply(ServiceDetailJson::new(&described))
 }
 

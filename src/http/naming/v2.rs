@@ -96,8 +96,8 @@ fn protect_threshold(params: &Params<'_>) -> Result<f64> {
 }
 
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
-    let described = call.services.naming.registry.require_description(&service)?;
+    let service = call.service_key_with_spring_errors()?;
+    let described = call.services.naming.registry.describe_or_not_found(&service)?;
     let clusters: BTreeMap<&str, Value> = described
         .clusters
         .iter()
@@ -145,8 +145,8 @@ fn list_services(call: Call<'_>) -> Result<HandlerOutput> {
 /// GET `/catalog/instances`: instances of all clusters or of one. The list is empty for an unknown service.
 fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
-    let service = call.service_with_spring_errors()?;
-    let window = catalog::required_page_window(params)?;
+    let service = call.service_key_with_spring_errors()?;
+    let window = catalog::required_page_range(params)?;
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let flag = |name| flag_with_aliases(params, &[name]).unwrap_or(false);
     let (healthy_only, enabled_only) = (flag("healthyOnly"), flag("enabledOnly"));
@@ -171,7 +171,7 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let shown = wanted.iter().skip(window.skip).take(window.take);
     let site = call.services.migration.follow.remote_address();
     let shown: Vec<_> = shown
-        .map(|found| InstanceJson::with_site(&service, found, site.as_deref()))
+        .map(|found| InstanceJson::with_remote_registry(&service, found, site.as_deref()))
         .collect();
     call.reply(json!({"instances": shown, "count": wanted.len()}))
 }

@@ -29,7 +29,7 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Post   "/v3/client/ns/instance"                NamingWrite Registry V3 register_or_heartbeat;
-    Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 serving_instances;
+    Get    "/v3/client/ns/instance/list"           NamingRead  Registry V3 list_serving_instances;
     Get    "/v3/admin/ns/instance"                 NamingRead  Registry V3 get_instance;
     Get    "/v3/admin/ns/instance/list"            NamingRead  Registry V3 list_instances;
     Get    "/v3/admin/ns/service"                  NamingRead  Registry V3 get_service;
@@ -38,7 +38,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/admin/ns/service/selector/types"   NamingRead  Nothing  V3 selector_types;
     Get    "/v3/admin/ns/ops/switches"             Operator    Nothing  V3 get_switches;
     Delete "/v3/console/ns/instance"               NamingWrite Registry V3 deregister_persistent;
-    Get    "/v3/console/ns/instance/list"          NamingRead  Registry V3 page_of_instances;
+    Get    "/v3/console/ns/instance/list"          NamingRead  Registry V3 list_instances_page;
     Get    "/v3/console/ns/service"                NamingRead  Registry V3 get_service;
     Get    "/v3/console/ns/service/list"           NamingList  Registry V3 list_services;
     Get    "/v3/console/ns/service/subscribers"    NamingRead  Registry V3 list_subscribers;
@@ -95,17 +95,17 @@ fn deregister_persistent(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// GET `/v3/client/ns/instance/list`: the instances that can receive traffic, in one cluster or, if none is named, in
 /// all.
-fn serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_serving_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let service = call.service_key()?;
     let healthy_only = flag_with_aliases(params, &["healthyOnly"]).unwrap_or(false);
     let cluster = params.get("clusterName").filter(|name| !name.trim().is_empty());
     let filter = naming::parse_cluster_filter(cluster.unwrap_or_default(), healthy_only)?;
-    let view = call.services.naming.registry.view(&service, &filter)?;
+    let view = call.services.naming.registry.consumer_view(&service, &filter)?;
     call.reply(instance_json(&service, &view.hosts, None))
 }
 
-/// Renders an instance in the v3 format. For `site`, see [`InstanceJson::with_site`].
+/// Renders an instance in the v3 format. For `site`, see [`InstanceJson::with_remote_registry`].
 fn instance_json<'a>(
     service: &'a ServiceKey,
     found: &'a [ListedInstance],
@@ -113,7 +113,7 @@ fn instance_json<'a>(
 ) -> Vec<InstanceJson<'a>> {
     let shown = found
         .iter()
-        .map(|found| InstanceJson::with_site(service, found, site));
+        .map(|found| InstanceJson::with_remote_registry(service, found, site));
     shown.map(InstanceJson::without_id).collect()
 }
 
@@ -164,7 +164,7 @@ fn list_instances(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/v3/console/ns/instance/list`: returns one page of a service's instances.
-fn page_of_instances(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_instances_page(call: Call<'_>) -> Result<HandlerOutput> {
     let page = parse_page_v3(&call.params)?;
     match matching_instances(&call)? {
         (service, Ok(found)) => {
@@ -217,14 +217,14 @@ fn cluster_json(name: &str, cluster: &ClusterMetadata, hosts: Value) -> Value {
 }
 
 fn get_service(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+    let service = call.service_key_with_spring_errors()?;
     let described = match call.services.naming.registry.describe(&service) {
         Some(described) => described,
         None if call.is_for_console() => {
             let text = format!("service {} is not found!", service.grouped_name());
             return service_not_found_reply(Error::NotFound(text));
         }
-        None => call.services.naming.registry.require_description(&service)?,
+        None => call.services.naming.registry.describe_or_not_found(&service)?,
     };
     let clusters = described.clusters.iter();
     let clusters: Map<String, Value> = clusters
@@ -332,7 +332,7 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
         }
         let hosts = hosts
             .into_iter()
-            .map(|found| InstanceJson::with_site(service, found, site.as_deref()).without_id());
+            .map(|found| InstanceJson::with_remote_registry(service, found, site.as_deref()).without_id());
         shown.insert(
             name.to_string(),
             cluster_json(name, settings, json!(hosts.collect::<Vec<_>>())),
@@ -353,7 +353,7 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
 fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, page) = (call.service_with_spring_errors()?, parse_page_v3(&call.params)?);
+    let (service, page) = (call.service_key_with_spring_errors()?, parse_page_v3(&call.params)?);
     let everywhere = flag_with_aliases(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
     call.reply_async(async move {

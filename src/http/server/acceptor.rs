@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::Port;
 use super::listener::ACCEPT_RETRY_DELAY;
-use crate::http::cluster::monitoring::probe_while_starting;
+use crate::http::cluster::monitoring::startup_probe_reply;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::router::{self, RouteMatch};
 use engine::error::Error;
@@ -175,7 +175,7 @@ impl EarlyConnection {
 fn is_probe(head: &[u8]) -> bool {
     let head = String::from_utf8_lossy(head);
     let path = head.split([' ', '?']).nth(1).unwrap_or_default();
-    matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if probe_while_starting(route, "").is_some())
+    matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if startup_probe_reply(route, "").is_some())
 }
 
 /// Responds to one request and closes the connection.
@@ -195,7 +195,7 @@ async fn respond_and_close(stream: impl AsyncRead + AsyncWrite + Unpin, reason: 
 
 fn startup_reply(method: &Method, path: &str, reason: &str) -> Reply {
     match router::find(method, path) {
-        RouteMatch::Route(_, route, _) => probe_while_starting(route, reason)
+        RouteMatch::Route(_, route, _) => startup_probe_reply(route, reason)
             .unwrap_or_else(|| route.dialect.render_error(&Error::Unavailable(reason.to_owned()))),
         _ => reply::reply(StatusCode::SERVICE_UNAVAILABLE, Some(TEXT), reason.to_owned()),
     }

@@ -24,7 +24,7 @@ pub(super) async fn wait_for_admission(
 ) -> Result<Duration, Box<Reply>> {
     let (access, admission) = (&call.services.access, &call.services.clients.admission);
     let exemption = classify_exempt_request(call).filter(|exemption| admission.try_exempt(slot, *exemption));
-    let client = admission_client(call.request);
+    let client = admission_client_key(call.request);
     let who = match &call.identity {
         Identity::Anonymous => {
             access
@@ -37,7 +37,7 @@ pub(super) async fn wait_for_admission(
     let is_administrator = access.is_administrator(&who) || is_login(call.route);
     if exemption.is_none()
         && !is_administrator
-        && let Err(error) = admission.check_connection(slot, || counter_key)
+        && let Err(error) = admission.check_connection_limit(slot, || counter_key)
     {
         let mut reply = error_reply(call.route.dialect, &error);
         reply
@@ -63,7 +63,7 @@ pub(super) async fn wait_for_admission(
 }
 
 /// Identifies the client that admission control charges a request to.
-pub(super) fn admission_client(request: &crate::http::request::Request) -> Client {
+pub(super) fn admission_client_key(request: &crate::http::request::Request) -> Client {
     Client {
         address: guard::trusted_client_ip(request),
         connection: None,

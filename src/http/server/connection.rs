@@ -233,7 +233,7 @@ async fn read_form(
         return Ok((read_body(body, headers, read).await?, None));
     }
     read.content_length = declared_length(headers).map(|length| length as u64);
-    let (rest, upload) = upload::receive(services, body, headers).await?;
+    let (rest, upload) = upload::receive_upload(services, body, headers).await?;
     read.is_complete = true;
     Ok((rest, Some(upload)))
 }
@@ -281,7 +281,7 @@ async fn admit_and_handle(
     };
     let (tally, client) = (
         count_client_request(services, route, &request),
-        admission::admission_client(&request),
+        admission::admission_client_key(&request),
     );
     if matches!(route.required_data, RequiredData::Log | RequiredData::Leader)
         && let Err(not_yet) = services.cluster.readiness.wait_until_log_readable().await
@@ -297,7 +297,7 @@ async fn admit_and_handle(
             Ok(admitted) => (admitted, None),
             Err(rejection) => ((Identity::Anonymous, None), Some(rejection)),
         };
-    let mut call = new_call(services, route, &request, params, who, authorization);
+    let mut call = build_call_context(services, route, &request, params, who, authorization);
     rejection = rejection.or_else(|| crate::http::cross_site::cross_site_rejection(&call));
     // A flood of unauthorized requests is throttled like any other traffic. This rare path is boxed to keep
     // the future small.
@@ -312,7 +312,7 @@ async fn admit_and_handle(
     if let Err(lagging) = consistency::check_not_lagging(&call) {
         return error_reply(route.dialect, &lagging);
     }
-    if consistency::must_catch_up(&call)
+    if consistency::needs_linearizable_read(&call)
         && let Err(error) = Box::pin(services.configs.catch_up()).await
     {
         return error_reply(route.dialect, &error);
@@ -337,7 +337,7 @@ async fn admit_and_handle(
 }
 
 /// Builds the handler's input for a request that has not yet waited for admission.
-fn new_call<'a>(
+fn build_call_context<'a>(
     services: &'a Arc<Services>,
     route: &'static Route,
     request: &'a Request,

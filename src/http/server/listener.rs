@@ -18,7 +18,7 @@ use crate::service::clients::admission::ConnectionSlot;
 use engine::clock;
 use engine::listener::ACCEPTS_PER_YIELD;
 use engine::metrics::process;
-use engine::open_files::{FileDescriptorPermit, OpenFiles, Protocol};
+use engine::open_files::{FileDescriptorPermit, FileDescriptorBudget, Protocol};
 use engine::shutdown::Shutdown;
 use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 
@@ -47,7 +47,7 @@ const DRAIN_TIMEOUT: Duration = Duration::from_secs(2);
 pub async fn serve(
     mut listener: HttpAcceptor,
     tls: Option<Arc<Tls>>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     services: Arc<Services>,
     shutdown: Shutdown,
 ) {
@@ -173,7 +173,7 @@ impl OpenConnectionGuard {
     /// Counts a new connection. If there are too many, the error explains what the operator can do.
     fn new(
         services: &Arc<Services>,
-        files: &Arc<OpenFiles>,
+        files: &Arc<FileDescriptorBudget>,
         peer: SocketAddr,
     ) -> Result<OpenConnectionGuard, String> {
         let file = files

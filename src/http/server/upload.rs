@@ -44,7 +44,7 @@ pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool
 }
 
 /// Receives a multipart body and writes its file to disk. Returns the form without the file, and the file.
-pub(super) async fn receive(
+pub(super) async fn receive_upload(
     services: &Services,
     mut body: Incoming,
     headers: &HeaderMap,

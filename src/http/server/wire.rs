@@ -377,7 +377,7 @@ impl<S: AsyncWrite + Unpin> HttpSocketAdapter<S> {
 
     /// Writes the response that replaces hyper's own error response, then reports that hyper's `length` bytes
     /// were written.
-    fn poll_replacement(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
+    fn poll_write_error_response(&mut self, cx: &mut Context<'_>, length: usize) -> Poll<io::Result<usize>> {
         while let Some((response, written)) = &mut self.replacement
             && let Some(rest @ [_, ..]) = response.get(*written..)
         {
@@ -395,7 +395,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for HttpSocketAdapter<S> {
     fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
         let wire = self.get_mut();
         if wire.is_hyper_error(bytes) {
-            return wire.poll_replacement(cx, bytes.len());
+            return wire.poll_write_error_response(cx, bytes.len());
         }
         Pin::new(&mut wire.socket).poll_write(cx, bytes)
     }
@@ -409,7 +409,7 @@ impl<S: AsyncRead + AsyncWrite + Unpin> AsyncWrite for HttpSocketAdapter<S> {
         if let Some(first) = slices.first()
             && wire.is_hyper_error(first)
         {
-            return wire.poll_replacement(cx, first.len());
+            return wire.poll_write_error_response(cx, first.len());
         }
         Pin::new(&mut wire.socket).poll_write_vectored(cx, slices)
     }

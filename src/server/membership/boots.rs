@@ -13,8 +13,8 @@ use crate::server::run_blocking;
 use engine::cluster::{BootRecord, KnownBoots};
 
 /// Loads the boot numbers (counts of process starts) that the previous run stored for the members.
-pub(crate) fn load(dir: &Path) -> Result<KnownBoots, storage::StorageError> {
-    let bytes = storage::read_whole_file(&boots_file_path(dir))?.unwrap_or_default();
+pub(crate) fn load_boot_numbers(dir: &Path) -> Result<KnownBoots, storage::StorageError> {
+    let bytes = storage::read_whole_file(&boot_numbers_path(dir))?.unwrap_or_default();
     Ok(KnownBoots::new(
         String::from_utf8_lossy(&bytes)
             .lines()
@@ -29,7 +29,7 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
     let mut changes = starts.subscribe_to_changes();
     while changes.changed().await.is_ok() {
         let text: String = starts.list().iter().map(format_line).collect();
-        let path = boots_file_path(&dir);
+        let path = boot_numbers_path(&dir);
         let written = run_blocking(move || storage::write_file_atomically(&path, text.as_bytes())).await;
         if let Err(error) = written.and_then(|written| Ok(written?)) {
             tracing::warn!(
@@ -41,7 +41,7 @@ pub(crate) async fn persist_on_change(starts: KnownBoots, dir: PathBuf) {
     }
 }
 
-fn boots_file_path(dir: &Path) -> PathBuf {
+fn boot_numbers_path(dir: &Path) -> PathBuf {
     dir.join("starts")
 }
 
@@ -84,12 +84,12 @@ mod tests {
             assert_eq!(parse_line(bad), None, "{bad}");
         }
         let dir = tempfile::tempdir().expect("a folder");
-        assert!(load(dir.path()).expect("read").list().is_empty());
+        assert!(load_boot_numbers(dir.path()).expect("read").list().is_empty());
         std::fs::write(
-            boots_file_path(dir.path()),
+            boot_numbers_path(dir.path()),
             format!("{}torn", format_line(&start)),
         )
         .expect("a file");
-        assert_eq!(load(dir.path()).expect("read").list(), [start]);
+        assert_eq!(load_boot_numbers(dir.path()).expect("read").list(), [start]);
     }
 }

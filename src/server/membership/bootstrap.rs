@@ -77,7 +77,7 @@ impl BootstrapListener {
             boot: Boot(0),
             feature_level,
             address: settings.node_address.clone(),
-            ..Identity::operator()
+            ..Identity::for_cli_command()
         });
         let peers = PeerHandler::new(local.clone());
         let server = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
@@ -114,7 +114,7 @@ pub(crate) async fn decide_bootstrap(
         .filter(|one| **one != settings.node_address);
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let conflicts = peers.watch_conflicts();
+    let conflicts = peers.watch_bootstrap_conflicts();
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
@@ -192,7 +192,7 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
         cluster_id: None,
         node_id: NodeId(settings.node_id),
         address: settings.node_address.clone(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 
@@ -272,7 +272,7 @@ async fn remove_previous_incarnation(
         return Ok(IncarnationRemovalStep::Done);
     }
     let remove = Call::Change(Change::Remove(member.id));
-    match call(CallerKind::Operator, Identity::operator(), &remove).await? {
+    match call(CallerKind::Operator, Identity::for_cli_command(), &remove).await? {
         CallReply::Done(_) => {
             tracing::warn!(
                 node = member.id.0,

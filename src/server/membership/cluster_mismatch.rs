@@ -36,7 +36,7 @@ pub(crate) async fn watch_for_mismatch(
     if named.is_empty() {
         return;
     }
-    let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
+    let credentials = Credentials::new(token, CallerKind::Operator, Identity::for_cli_command());
     let mut logged = None;
     let mut pause = FIRST_CHECK_DELAY;
     loop {

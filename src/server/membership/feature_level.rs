@@ -70,7 +70,7 @@ pub(crate) async fn raise_feature_level(
         })
         .await;
         let level = reader.feature_level();
-        let Some(next) = common_level(&handle.status(), &peers, supported).filter(|next| *next > level)
+        let Some(next) = common_feature_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
             continue;
         };
@@ -91,7 +91,7 @@ pub(crate) async fn raise_feature_level(
 
 /// The highest feature level supported by all members. `None` if this node is not the leader, if a member is
 /// unresponsive or has not connected yet, or if a membership change is in progress.
-fn common_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
+fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;
     if !status.leads() || configuration.is_joint() {
         return None;
@@ -130,7 +130,7 @@ mod tests {
             boot: Boot(1),
             feature_level,
             address: String::new(),
-            ..Identity::operator()
+            ..Identity::for_cli_command()
         }
     }
 
@@ -186,7 +186,7 @@ mod tests {
     #[test]
     fn lowest_member_level_applies_including_learners() {
         let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 3)));
-        let level = |status: &NodeStatus| common_level(status, &peers, 3);
+        let level = |status: &NodeStatus| common_feature_level(status, &peers, 3);
         connect_peer(&peers, 2, 2, 3);
         assert_eq!(level(&leader_status(None)), None, "the learner was never met");
         connect_peer(&peers, 3, 30, 3);
@@ -208,17 +208,17 @@ mod tests {
         let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 2)));
         connect_peer(&peers, 2, 2, 2);
         connect_peer(&peers, 3, 3, 2);
-        assert_eq!(common_level(&leader_status(None), &peers, 2), Some(2));
+        assert_eq!(common_feature_level(&leader_status(None), &peers, 2), Some(2));
         assert_eq!(
-            common_level(&leader_status(Some(3)), &peers, 2),
+            common_feature_level(&leader_status(Some(3)), &peers, 2),
             None,
             "a silent one"
         );
         let mut following = leader_status(None);
         following.raft.role = RoleKind::Follower;
-        assert_eq!(common_level(&following, &peers, 2), None);
+        assert_eq!(common_feature_level(&following, &peers, 2), None);
         let mut joint = leader_status(None);
         joint.raft.configuration.outgoing = [NodeId(1)].into();
-        assert_eq!(common_level(&joint, &peers, 2), None);
+        assert_eq!(common_feature_level(&joint, &peers, 2), None);
     }
 }

@@ -44,7 +44,7 @@ const JOIN_RETRY_DELAY: Duration = Duration::from_millis(300);
 
 /// The action required before the data directory can be opened.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum FormationPlan {
+pub(crate) enum ClusterInitPlan {
     /// No action is needed, because the directory is already part of a cluster.
     Open,
     /// Bootstrap a cluster. The cluster ID is set if an interrupted attempt has already chosen it.
@@ -69,10 +69,10 @@ pub(crate) enum FormationPlan {
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
-pub(crate) fn plan_formation(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<FormationPlan> {
+pub(crate) fn plan_cluster_init(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<ClusterInitPlan> {
     let node_id = NodeId(settings.node_id);
     match dir.stage()? {
-        InitStage::Formed => Ok(FormationPlan::Open),
+        InitStage::Formed => Ok(ClusterInitPlan::Open),
         InitStage::Started { node_id: found, .. } if found != node_id => bail!(
             "the data directory belongs to node {found}, but this is node {node_id}: set \
              RNACOS_RAFT_NODE_ID={found}, or set RNACOS_DATA_DIR to another directory"
@@ -81,7 +81,7 @@ pub(crate) fn plan_formation(dir: &DataDir, settings: &settings::Cluster) -> any
             incarnation,
             cluster_id: Some(cluster_id),
             ..
-        } => Ok(FormationPlan::Bootstrap {
+        } => Ok(ClusterInitPlan::Bootstrap {
             incarnation,
             cluster_id,
             is_resumed: true,
@@ -90,26 +90,26 @@ pub(crate) fn plan_formation(dir: &DataDir, settings: &settings::Cluster) -> any
             incarnation,
             cluster_id: None,
             ..
-        } if settings.members.is_empty() => Ok(FormationPlan::Join {
+        } if settings.members.is_empty() => Ok(ClusterInitPlan::Join {
             incarnation,
             is_resumed: true,
         }),
-        InitStage::Started { incarnation, .. } => Ok(FormationPlan::Discover {
+        InitStage::Started { incarnation, .. } => Ok(ClusterInitPlan::Discover {
             incarnation,
             is_resumed: true,
         }),
-        InitStage::Empty if !settings.members.is_empty() => Ok(FormationPlan::Discover {
+        InitStage::Empty if !settings.members.is_empty() => Ok(ClusterInitPlan::Discover {
             incarnation: Incarnation(random_id()),
             is_resumed: false,
         }),
         InitStage::Empty if settings.auto_init => {
-            check_may_bootstrap(settings).map(|()| FormationPlan::Bootstrap {
+            check_may_bootstrap(settings).map(|()| ClusterInitPlan::Bootstrap {
                 incarnation: Incarnation(random_id()),
                 cluster_id: new_cluster_id(),
                 is_resumed: false,
             })
         }
-        InitStage::Empty if settings.join_address.is_some() => Ok(FormationPlan::Join {
+        InitStage::Empty if settings.join_address.is_some() => Ok(ClusterInitPlan::Join {
             incarnation: Incarnation(random_id()),
             is_resumed: false,
         }),
@@ -126,11 +126,11 @@ pub(crate) const CLUSTER_REQUIRES_LINUX_MESSAGE: &str = "on Windows and macOS, r
      of a cluster on Linux or in containers";
 
 /// On a development-only platform, logs a notice and refuses to form a multi-node cluster.
-pub(crate) fn check_platform(plan: FormationPlan) -> anyhow::Result<()> {
+pub(crate) fn check_platform(plan: ClusterInitPlan) -> anyhow::Result<()> {
     if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
     }
-    if matches!(plan, FormationPlan::Join { .. } | FormationPlan::Discover { .. }) {
+    if matches!(plan, ClusterInitPlan::Join { .. } | ClusterInitPlan::Discover { .. }) {
         bail!(
             "{CLUSTER_REQUIRES_LINUX_MESSAGE}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS"
         );
@@ -311,7 +311,7 @@ async fn request_join(
         boot: Boot(0),
         feature_level,
         address: member.address.clone(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     };
     let credentials = Credentials::new(token.clone(), CallerKind::Joiner, identity);
     let deadline = clock::now() + JOIN_TIMEOUT;

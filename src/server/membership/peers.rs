@@ -121,7 +121,7 @@ impl PeerHandler {
     }
 
     /// Returns a receiver that reports a [`BootstrapConflict`].
-    pub(crate) fn watch_conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
+    pub(crate) fn watch_bootstrap_conflicts(&self) -> watch::Receiver<Option<BootstrapConflict>> {
         self.conflict.subscribe()
     }
 
@@ -140,7 +140,7 @@ impl PeerHandler {
     /// lists this address or node ID. Bootstrapping another cluster would split it. A node that is already
     /// part of a cluster ignores this: the address may have belonged to another node before, or the caller
     /// may have been excluded by a disaster recovery.
-    fn record_conflict(&self, member: &PeerIdentity) {
+    fn record_bootstrap_conflict(&self, member: &PeerIdentity) {
         let is_forming = self.local.get().cluster_id.is_none();
         if let (CallerKind::Member, Some(cluster_id), true) =
             (member.kind, member.identity.cluster_id, is_forming)
@@ -235,7 +235,7 @@ impl PeerHandler {
             space: status.space,
             failure: status.failure.clone(),
             warnings: [
-                self.warnings.all(),
+                self.warnings.active_messages(),
                 services
                     .as_ref()
                     .map_or_else(Vec::new, |services| services.cluster.member_warnings()),
@@ -307,7 +307,7 @@ impl PeerService for PeerHandler {
     }
 
     fn on_caller_rejected(&self, caller: &PeerIdentity, _target: &ExpectedPeer, reason: &HandshakeRejection) {
-        self.record_conflict(caller);
+        self.record_bootstrap_conflict(caller);
         if let Some(sentence) = boot_conflict_warning(caller, reason) {
             self.warnings.add(caller.identity.node_id, sentence, reason);
         }

@@ -86,7 +86,7 @@ pub(crate) async fn watch_for_removal(
         if !std::mem::replace(&mut was_alone, true) {
             continue;
         }
-        let Some(report) = query_excluding_leader(&transport, &status).await else {
+        let Some(report) = find_leader_without_this_node(&transport, &status).await else {
             sighting = None;
             continue;
         };
@@ -114,7 +114,7 @@ pub(crate) async fn watch_for_removal(
 }
 
 /// The status of a leader that does not list this node, if there is one.
-async fn query_excluding_leader(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
+async fn find_leader_without_this_node(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
     let members = status.raft.configuration.members.values();
     for member in members.filter(|member| member.id != status.identity.id) {
         let Ok(CallReply::Status(report)) = transport.call(member, &Call::Status, QUERY_TIMEOUT).await else {

@@ -51,11 +51,11 @@ pub(crate) async fn watch_for_corruption(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
-        let members = match reader.verifier().latest_report().corruption_messages().is_empty() {
+        let members = match reader.table_verifier().latest_report().corruption_messages().is_empty() {
             true => Vec::new(),
             false => cluster.members().await,
         };
-        looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
+        looks = match next_repair_step(&members, status.identity.id, &status.raft.configuration) {
             RepairStep::Wait => 0,
             RepairStep::TransferLeadership(to) => {
                 if let Err(refusal) = handle
@@ -81,7 +81,7 @@ fn has_space_for_repair(member: &MemberState) -> bool {
     member.space == MemberDiskStatus::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
 
-fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> RepairStep {
+fn next_repair_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> RepairStep {
     let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| dir.counts);
     let is_damaged = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| !dir.damage.is_empty());
     let others = || members.iter().filter(|member| member.id != here.0);
@@ -125,7 +125,7 @@ mod tests {
 
     /// Returns the repair step for a cluster described by one letter per member, starting at node 1: intact,
     /// damaged, damaged and full, catching up, silent (unresponsive). The leader's letter is upper case.
-    fn next_step_for(letters: &str, here: u64) -> RepairStep {
+    fn repair_step_for_cluster(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
@@ -151,35 +151,35 @@ mod tests {
             voters: members.iter().map(|member| NodeId(member.id)).collect(),
             ..Configuration::default()
         };
-        next_step(&members, NodeId(here), &voters)
+        next_repair_step(&members, NodeId(here), &voters)
     }
 
     #[test]
     fn repair_requires_quorum_without_this_node_and_intact_leader() {
         assert_eq!(
-            next_step_for("Idi", 2),
+            repair_step_for_cluster("Idi", 2),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
         );
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
-            assert_eq!(next_step_for(letters, 2), RepairStep::Wait, "{letters}");
+            assert_eq!(repair_step_for_cluster(letters, 2), RepairStep::Wait, "{letters}");
         }
-        assert_eq!(next_step_for("D", 1), RepairStep::Wait);
-        assert_eq!(next_step_for("Ddi", 1), RepairStep::TransferLeadership(NodeId(3)));
-        assert_eq!(next_step_for("Di", 1), RepairStep::TransferLeadership(NodeId(2)));
-        assert_eq!(next_step_for("Ddd", 1), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("D", 1), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("Ddi", 1), RepairStep::TransferLeadership(NodeId(3)));
+        assert_eq!(repair_step_for_cluster("Di", 1), RepairStep::TransferLeadership(NodeId(2)));
+        assert_eq!(repair_step_for_cluster("Ddd", 1), RepairStep::Wait);
     }
 
     #[test]
     fn members_repair_one_at_a_time() {
         assert_eq!(
-            next_step_for("Iddii", 2),
+            repair_step_for_cluster("Iddii", 2),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
         );
-        assert_eq!(next_step_for("Iddii", 3), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("Iddii", 3), RepairStep::Wait);
         assert_eq!(
-            next_step_for("Isdii", 3),
+            repair_step_for_cluster("Isdii", 3),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
         );
-        assert_eq!(next_step_for("Icdii", 3), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("Icdii", 3), RepairStep::Wait);
     }
 }

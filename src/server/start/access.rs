@@ -61,21 +61,21 @@ async fn run_initial_setup(
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
-    let is_first_start = reader.access_directory().secret().is_none();
+    let is_first_start = reader.access_directory().generated_secret().is_none();
     loop {
         let directory = reader.access_directory();
         let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
-        if directory.secret().is_some() && has_administrator {
+        if directory.generated_secret().is_some() && has_administrator {
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
         if !reader.has_feature(Feature::AccessControl) || !handle.status().leads() {
             continue;
         }
-        if directory.secret().is_none() {
+        if directory.generated_secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the secret.
             if !reader.has_feature(Feature::SecretRotation) {
-                propose(handle, &failures, DirectoryEdit::InitSecret(new_secret().into())).await;
+                propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
@@ -85,7 +85,7 @@ async fn run_initial_setup(
                         user: user.as_str().into(),
                         password,
                     };
-                    propose(handle, &failures, edit).await;
+                    propose_access_change(handle, &failures, edit).await;
                 }
                 Ok(Err(error)) => {
                     return tracing::error!("invalid RNACOS_INIT_ADMIN_PASSWORD: {error}");
@@ -162,7 +162,7 @@ async fn maintain_secrets(
     loop {
         let directory = reader.access_directory();
         let is_urgent =
-            !is_stored && (directory.secret().is_none() || reader.has_feature(Feature::SecretRotation));
+            !is_stored && (directory.generated_secret().is_none() || reader.has_feature(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {
@@ -174,7 +174,7 @@ async fn maintain_secrets(
         }
         let (directory, now_s) = (reader.access_directory(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
-        is_stored |= directory.secret().is_some() && secrets.is_up_to_date(cluster, &set);
+        is_stored |= directory.generated_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
             // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
@@ -185,20 +185,20 @@ async fn maintain_secrets(
                 configured: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
-            is_stored = propose(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
+            is_stored = propose_access_change(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
         } else if let Some(now_s) = wall_clock
-            .settled_now_ms()
+            .now_ms_if_no_recent_jump()
             .map(|now_ms| now_ms.unsigned_abs() / 1_000)
             && secrets.has_expired_secret(now_s)
             && handle.status().leads()
         {
-            propose(handle, &failures, DirectoryEdit::PruneSecrets(now_s)).await;
+            propose_access_change(handle, &failures, DirectoryEdit::PruneSecrets(now_s)).await;
         }
     }
 }
 
 /// Proposes an access control change and returns whether it was applied.
-async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
+async fn propose_access_change(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
     let author = Author {
         now_ms: clock::wall_ms(),
         ..Author::default()

@@ -8,7 +8,7 @@ use storage::{DataDir, OpenedStorage, VerificationReport};
 
 use crate::http::StartupState;
 use crate::server::membership::bootstrap::{self, BootstrapDecision, BootstrapListener};
-use crate::server::membership::formation::{self, BOOTSTRAP_PEER_WAIT, FormationPlan};
+use crate::server::membership::formation::{self, BOOTSTRAP_PEER_WAIT, ClusterInitPlan};
 use crate::server::run_blocking;
 use crate::server::tasks::quarantine;
 use domain::state::{Reader, State};
@@ -32,14 +32,14 @@ pub(crate) async fn bootstrap_or_join(
 ) -> anyhow::Result<(DataDir, Listener)> {
     let dir = settings.storage.dir.clone();
     let mut directory = run_blocking(move || DataDir::open(dir)).await??;
-    let plan = formation::plan_formation(&directory, &settings.cluster)?;
+    let plan = formation::plan_cluster_init(&directory, &settings.cluster)?;
     formation::check_platform(plan)?;
-    if plan != FormationPlan::Open {
+    if plan != ClusterInitPlan::Open {
         formation::warn_if_ipv6_unreachable(settings).await;
     }
     match plan {
-        FormationPlan::Open => {}
-        FormationPlan::Bootstrap {
+        ClusterInitPlan::Open => {}
+        ClusterInitPlan::Bootstrap {
             incarnation,
             cluster_id,
             is_resumed,
@@ -59,7 +59,7 @@ pub(crate) async fn bootstrap_or_join(
                 is_resumed,
             )?;
         }
-        FormationPlan::Join {
+        ClusterInitPlan::Join {
             incarnation,
             is_resumed,
         } => {
@@ -71,7 +71,7 @@ pub(crate) async fn bootstrap_or_join(
             };
             formation::join(&mut directory, &settings.cluster, token, joining, startup).await?;
         }
-        FormationPlan::Discover {
+        ClusterInitPlan::Discover {
             incarnation,
             is_resumed,
         } => {
@@ -120,7 +120,7 @@ async fn listen_before_bootstrap(
         "the data directory is empty; checking whether this node is a member of an existing cluster before \
          bootstrapping a new one"
     );
-    let mut conflicts = anteroom.peers.watch_conflicts();
+    let mut conflicts = anteroom.peers.watch_bootstrap_conflicts();
     let listed = tokio::time::timeout(BOOTSTRAP_PEER_WAIT, conflicts.wait_for(Option::is_some)).await;
     let conflict = listed
         .ok()
@@ -151,12 +151,12 @@ pub(crate) async fn load(
         let VerificationReport { state: damage, .. } = run_blocking(move || verifier.verify_now()).await?;
         anyhow::ensure!(!damage.is_empty(), error);
         drop(opened);
-        (opened, is_replaced) = (open(relock(settings).await?, settings, true).await?, true);
+        (opened, is_replaced) = (open(reacquire_lock(settings).await?, settings, true).await?, true);
     }
 }
 
 /// Locks the data directory of a server that this process has just stopped.
-pub(crate) async fn relock(settings: &Settings) -> anyhow::Result<DataDir> {
+pub(crate) async fn reacquire_lock(settings: &Settings) -> anyhow::Result<DataDir> {
     let deadline = clock::now() + LOCK_RELEASE_TIMEOUT;
     loop {
         let dir = settings.storage.dir.clone();

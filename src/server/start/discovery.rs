@@ -15,7 +15,7 @@ use domain::naming::Filter;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
-use engine::discovery::{Discovery, DiscoveryParts, RegistryEventCallback, ResponseFormat};
+use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback, ResponseFormat};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
@@ -34,7 +34,7 @@ pub(crate) async fn open(
             Err(error) => Err(Error::Internal(error.to_string())),
         }
     };
-    let parts = DiscoveryParts {
+    let parts = DiscoveryParams {
         node: node.0,
         data_dir,
         on_events,
@@ -77,7 +77,7 @@ pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
         }
     }
     if !changes.is_empty() {
-        discovery.apply_replicated(&changes);
+        discovery.apply_replicated_changes(&changes);
     }
 }
 

@@ -67,7 +67,7 @@ impl Observers {
         reader: &Arc<Reader>,
         capacity: &Arc<Capacity>,
     ) -> anyhow::Result<Observers> {
-        capacity.set_stored_bytes(reader.config_bytes());
+        capacity.set_config_bytes(reader.config_bytes());
         let (naming_push, udp_push) = (
             NamingPush::new(Arc::clone(capacity)),
             Arc::new(UdpPush::default()),
@@ -115,7 +115,7 @@ impl Observers {
     pub(crate) fn on_change(&self) -> Box<dyn FnMut(Vec<Event>) + Send> {
         let parts = self.clone();
         Box::new(move |events| {
-            parts.capacity.set_stored_bytes(parts.reader.config_bytes());
+            parts.capacity.set_config_bytes(parts.reader.config_bytes());
             discovery::on_change(&parts.discovery, &events);
             parts.checks.on_change(&events);
             parts.switches.on_change(&events);
@@ -146,7 +146,7 @@ impl Observers {
             handle.clone(),
             Arc::clone(&self.locks),
         ));
-        node.spawn_until_shutdown(naming_sweep::sweep(
+        node.spawn_until_shutdown(naming_sweep::remove_unused_settings(
             handle.clone(),
             Arc::clone(reader),
             Arc::clone(&self.discovery),

@@ -14,7 +14,7 @@ use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener, maximize_backlog};
-use engine::open_files::OpenFiles;
+use engine::open_files::FileDescriptorBudget;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 
@@ -32,7 +32,7 @@ pub(crate) struct Ports {
     pub(crate) certificates: Certificates,
     /// The limits derived from memory and the open file limit.
     pub(crate) capacity: Arc<Capacity>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
 }
 
 impl Ports {
@@ -43,7 +43,7 @@ impl Ports {
         let http_address = http.local_addr()?;
         let console = bind_console(&settings.network).await?;
         let certificates = Certificates::load(settings).await?;
-        let files = OpenFiles::for_process();
+        let files = FileDescriptorBudget::for_process();
         let capacity = Arc::new(Capacity::new(
             settings.operation.memory_bytes,
             settings.network.grpc_connections_max,

@@ -28,7 +28,7 @@ use crate::service::cluster::capacity::CapacityGauges;
 use crate::service::cluster::notices::Notices;
 use crate::service::cluster::server_list::ServerList;
 use crate::service::config::Configs;
-use crate::service::dns::Dns;
+use crate::service::dns::DnsResolver;
 use crate::service::follow::{self, RegistrySync, SyncDependencies};
 use crate::service::imports::{ImportJobs, Importer};
 use crate::service::locks::Locks;
@@ -93,13 +93,13 @@ pub(crate) fn build_services(
         registry: Arc::clone(&registry),
         resources: Arc::clone(&ai.resources),
     };
-    let migration = build_migration(&shared, &access, follower);
+    let migration = build_migration_services(&shared, &access, follower);
     Arc::new(Services {
         ai,
         cluster: Arc::new(Cluster::new(
             &shared,
             Arc::clone(&clients),
-            build_notices(from, &shared, &access),
+            build_operator_notices(from, &shared, &access),
             ServerList::new(settings.cluster.client_address.clone()),
         )),
         locks: Locks::new(&shared, Arc::clone(&observers.locks)),
@@ -107,12 +107,12 @@ pub(crate) fn build_services(
         namespaces: Namespaces::new(&shared),
         naming: NamingServices {
             dns: build_dns(from, &shared, &access, &registry),
-            health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probes()),
+            health: HealthReports::new(&shared, Arc::clone(&registry), observers.checks.probe_runner()),
             proxied: Arc::new(ProxiedClients::new(&shared, &registry)),
-            subscribers: build_subscribers(from, &shared, &registry),
+            subscribers: build_subscriber_service(from, &shared, &registry),
             registry,
         },
-        operation: build_operation_service(from, &shared),
+        operation: build_operational_services(from, &shared),
         proposals,
         configs,
         clients,
@@ -121,7 +121,7 @@ pub(crate) fn build_services(
     })
 }
 
-fn build_operation_service(
+fn build_operational_services(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
 ) -> OperationalServices {
@@ -170,8 +170,8 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
             from.stopping.clone(),
         ),
         metrics: Arc::new(Metrics {
-            http: crate::http::counters(),
-            grpc: Arc::new(crate::grpc::counters()),
+            http: crate::http::new_metrics(),
+            grpc: Arc::new(crate::grpc::new_metrics()),
             is_enabled: settings.operation.metrics,
             log_lines_dropped: engine::telemetry::dropped_lines,
         }),
@@ -182,7 +182,7 @@ fn build_shared_dependencies(from: &ServiceBuildContext<'_>) -> SharedDependenci
     }
 }
 
-fn build_notices(
+fn build_operator_notices(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
     access: &Arc<Access>,
@@ -215,9 +215,9 @@ fn build_dns(
     shared: &SharedDependencies,
     access: &Arc<Access>,
     registry: &Arc<ServiceRegistry>,
-) -> Option<Dns> {
+) -> Option<DnsResolver> {
     let (settings, counters) = (from.settings.dns.clone()?, from.ports.dns.as_ref()?.counters());
-    let dns = Dns::new(
+    let dns = DnsResolver::new(
         shared,
         settings,
         counters,
@@ -228,7 +228,7 @@ fn build_dns(
     Some(dns)
 }
 
-fn build_subscribers(
+fn build_subscriber_service(
     from: &ServiceBuildContext<'_>,
     shared: &SharedDependencies,
     registry: &Arc<ServiceRegistry>,
@@ -242,7 +242,7 @@ fn build_subscribers(
     ))
 }
 
-fn build_migration(
+fn build_migration_services(
     shared: &SharedDependencies,
     access: &Arc<Access>,
     follower: SyncDependencies,
@@ -304,7 +304,7 @@ pub(crate) async fn start_service_tasks(
         Arc::clone(&services.naming.subscribers),
         Arc::clone(&services.clients),
     );
-    stopping.spawn_until_shutdown(async move { subscribers.collect_loss_details(&clients).await });
+    stopping.spawn_until_shutdown(async move { subscribers.collect_outage_details(&clients).await });
     let (logins, others) = (Arc::clone(&services.access), services.cluster.peers.clone());
     stopping.spawn_until_shutdown(async move { logins.cluster_wide(&others).poll_logouts().await });
     stopping.spawn_until_shutdown(follow::run(Arc::clone(&services.migration.sync_dependencies)));
@@ -362,7 +362,7 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
         || Arc::clone(services.cluster.clock()),
         || Arc::clone(&services.proposals),
     );
-    stopping.spawn_until_shutdown(clock_watch::run(handle.clone(), clock()));
+    stopping.spawn_until_shutdown(clock_watch::monitor_clock_skew(handle.clone(), clock()));
     stopping.spawn_until_shutdown(
         RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
     );
@@ -392,7 +392,7 @@ fn start_client_tasks(services: &Services, stopping: &Shutdown) {
     let clients = Arc::clone(&services.clients);
     stopping.spawn_until_shutdown(async move { clients.monitor_load().await });
     let clients = Arc::clone(&services.clients);
-    stopping.spawn_until_shutdown(async move { clients.large_contents.sweep().await });
+    stopping.spawn_until_shutdown(async move { clients.large_contents.run_eviction_loop().await });
     let proxied = Arc::clone(&services.naming.proxied);
     stopping.spawn_until_shutdown(async move { proxied.run().await });
 }
@@ -411,7 +411,7 @@ fn start_webhooks(services: &Services, from: &ServiceBuildContext<'_>) {
     };
     from.stopping.spawn_until_shutdown(monitor.run());
     for number in 1..=webhooks::HOOKS_MAX {
-        let deliver = webhooks::deliver(Arc::clone(hooks), Arc::clone(discovery), number);
+        let deliver = webhooks::run_delivery_loop(Arc::clone(hooks), Arc::clone(discovery), number);
         from.stopping.spawn_until_shutdown(deliver);
     }
 }

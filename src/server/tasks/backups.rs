@@ -137,7 +137,7 @@ fn list_backups(backups: &Backups, dir: &Path) -> (Vec<BackupFileEntry>, Vec<Bac
 
 /// An unused path for a new backup. The usual one may be taken after a clock jump, or if another cluster shares the
 /// directory.
-fn unused_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
+fn unused_backup_path(dir: &Path, node: u64, made_ms: i64) -> PathBuf {
     let time = format_date_time(made_ms).replace(['-', ' ', ':'], "");
     let mut path = dir.join(format!("rnacos-node{node}-{time}.backup"));
     let mut number = 1;
@@ -175,7 +175,7 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept = unfinished.verify_and_persist(|manifest| unused_path(&plan.dir, node, manifest.made_ms));
+    let kept = unfinished.verify_and_persist(|manifest| unused_backup_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
     let (mut older, _) = list_backups(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);

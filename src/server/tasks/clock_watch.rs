@@ -18,7 +18,7 @@ const LEADER_TRANSFER_DELAY: Duration = Duration::from_secs(15);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Monitors the clock until its task is stopped.
-pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
+pub(crate) async fn monitor_clock_skew(handle: Handle, wall_clock: Arc<WallClock>) {
     let failures = FailureLog::new("transferring leadership to a node with a correct clock");
     let (mut severity, mut since) = (0, clock::now());
     loop {

@@ -24,7 +24,7 @@ pub(crate) fn start(
     node: &Shutdown,
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);
-    node.spawn_until_shutdown(connections.persist_boots());
+    node.spawn_until_shutdown(connections.persist_boot_numbers());
     node.spawn_until_shutdown(removal::watch_for_removal(
         handle.clone(),
         connections.transport.clone(),

@@ -10,7 +10,7 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParts, Prober};
+use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParams, Prober};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
@@ -36,7 +36,7 @@ impl HealthCheckRunner {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
         let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
-        let probes = ProbeRunner::new(ProbeRunnerParts {
+        let probes = ProbeRunner::new(ProbeRunnerParams {
             allowed: match settings.health_checks {
                 HealthChecks::Off => AllowedChecks::Off,
                 HealthChecks::Tcp => AllowedChecks::Tcp,
@@ -63,7 +63,7 @@ impl HealthCheckRunner {
         Ok(checks)
     }
 
-    pub(crate) fn probes(&self) -> Arc<ProbeRunner> {
+    pub(crate) fn probe_runner(&self) -> Arc<ProbeRunner> {
         Arc::clone(&self.probes)
     }
 

@@ -27,7 +27,7 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
         match run_next_request(&access, &dir).await {
             Ok(()) => {
                 logged.clear();
-                arrivals.next().await;
+                arrivals.wait_for_new_file().await;
             }
             // The request is kept and tried again.
             Err(error) => {

@@ -63,7 +63,7 @@ impl<T: Clone + Eq + Hash> IdleTracker<T> {
 
 /// Removes unused service settings and instance overrides. Runs until its task is stopped. With
 /// `keep_services`, only instance overrides are removed.
-pub(crate) async fn sweep(
+pub(crate) async fn remove_unused_settings(
     handle: Handle,
     reader: Arc<Reader>,
     discovery: Arc<Discovery>,
@@ -97,7 +97,7 @@ pub(crate) async fn sweep(
         let mut empty = services.update(now_ms, empty);
         empty.extend(populated);
         let orphaned_overrides = instances.update(now_ms, orphaned_overrides);
-        propose_sweep(&handle, empty, orphaned_overrides, &writing).await;
+        propose_settings_cleanup(&handle, empty, orphaned_overrides, &writing).await;
     }
 }
 
@@ -157,7 +157,7 @@ fn find_sweep_candidates(
     })
 }
 
-async fn propose_sweep(
+async fn propose_settings_cleanup(
     handle: &Handle,
     empty: ServicesWithLogIndex,
     gone: RemovedInstanceOverrides,

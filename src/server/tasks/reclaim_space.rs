@@ -45,13 +45,13 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
         let is_low = status.space == DiskSpaceLevel::Low || !status.raft.configuration.has_quorum(has_room);
         let can_act = status.leads()
             && status.space != DiskSpaceLevel::Critical
-            && !reader.verifier().is_state_damaged();
+            && !reader.table_verifier().is_state_damaged();
         looks = if is_low && can_act { looks + 1 } else { 0 };
         if looks <= CONSECUTIVE_CHECKS_MIN {
             continue;
         }
         let members = cluster.members().await;
-        let excess = excess_bytes(
+        let excess = bytes_to_reclaim(
             &members,
             status.identity.id,
             &status.raft.configuration,
@@ -77,7 +77,7 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
 
 async fn remove_oldest_history(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
     let reader = Arc::clone(reader);
-    match run_blocking(move || reader.oldest_history(bytes)).await?? {
+    match run_blocking(move || reader.estimate_history_trim(bytes)).await?? {
         Some(oldest) => retention::remove_history(handle, oldest.before_ms, oldest.rows, None).await,
         None => Ok(0),
     }
@@ -85,7 +85,7 @@ async fn remove_oldest_history(handle: &Handle, reader: &Arc<Reader>, bytes: u64
 
 /// The minimum size of config history rows to remove so that the leader and a majority have enough free
 /// space. `None` while that is unknown.
-fn excess_bytes(
+fn bytes_to_reclaim(
     members: &[MemberState],
     leader: NodeId,
     voters: &Configuration,
@@ -136,7 +136,7 @@ mod tests {
                 }
             };
             let members: Vec<MemberState> = (1..).zip(states).map(member).collect();
-            excess_bytes(&members, NodeId(1), &voters, 10)
+            bytes_to_reclaim(&members, NodeId(1), &voters, 10)
         };
         assert_eq!(excess([(Ample, 0, 0), (Low, 50, 10), (Low, 900, 10)]), Some(50));
         assert_eq!(excess([(Low, 70, 10), (Ample, 0, 0), (Ample, 0, 0)]), Some(70));

@@ -13,7 +13,7 @@ use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::seeded::{self, Bug};
-use domain::state::{Command, Feature, Outcome, Reader, RetainedRow, TRIM_ROWS_MAX};
+use domain::state::{Command, Feature, Outcome, Reader, HistoryRetentionBoundary, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
@@ -65,7 +65,7 @@ impl RetentionTask {
         let (mut last, mut is_setting_applied) = (clock::now(), false);
         loop {
             tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
-            let may_trim = self.handle.status().leads() && !self.reader.verifier().is_state_damaged();
+            let may_trim = self.handle.status().leads() && !self.reader.table_verifier().is_state_damaged();
             if may_trim
                 && !is_setting_applied
                 && let Some(now_ms) = self.clock.trusted_now_ms()
@@ -80,7 +80,7 @@ impl RetentionTask {
                 continue;
             }
             last = clock::now();
-            if may_trim && let Some(now_ms) = self.clock.stable_now_ms(self.interval) {
+            if may_trim && let Some(now_ms) = self.clock.now_ms_if_stable_for(self.interval) {
                 failures.record_result(self.trim_history(now_ms).await);
                 failures.record_result(self.trim_audit(now_ms, 1).await);
             }
@@ -112,7 +112,7 @@ impl RetentionTask {
         let reader = Arc::clone(&self.reader);
         let retained =
             match reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
-                true => run_blocking(move || reader.first_retained_row(expired_ms)).await??,
+                true => run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??,
                 false => None,
             };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
@@ -128,7 +128,7 @@ impl RetentionTask {
             now_ms - i64::from(self.audit_days) * DAY_MS,
             Arc::clone(&self.reader),
         );
-        let oldest_ms = run_blocking(move || reader.oldest_audit_ms()).await??;
+        let oldest_ms = run_blocking(move || reader.oldest_audit_time_ms()).await??;
         let Some(oldest_ms) = oldest_ms.filter(|oldest_ms| *oldest_ms < expired_ms) else {
             return Ok(());
         };
@@ -156,7 +156,7 @@ pub(crate) async fn remove_history(
     handle: &Handle,
     before_ms: i64,
     rows_max: u64,
-    retained: Option<RetainedRow>,
+    retained: Option<HistoryRetentionBoundary>,
 ) -> anyhow::Result<u64> {
     remove_in_batches(handle, rows_max, |rows_max| Command::TrimHistory {
         before_ms,

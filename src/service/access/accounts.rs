@@ -117,12 +117,12 @@ impl Accounts {
     /// # Errors
     /// The name is taken or invalid, the password is invalid, or the Raft write fails.
     pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
-        self.check_new_user(user)?;
+        self.validate_new_user(user)?;
         let password = self.hash_new_password(password).await?;
-        self.add_user(user, password, caller).await
+        self.create_user_with_hash(user, password, caller).await
     }
 
-    fn check_new_user(&self, user: &str) -> Result<()> {
+    fn validate_new_user(&self, user: &str) -> Result<()> {
         check_name("username", user)?;
         if self.state.access_directory().user(user).is_some() {
             return Err(Error::Invalid(format!("user '{user}' already exist!")));
@@ -131,8 +131,8 @@ impl Accounts {
     }
 
     /// Like [`Accounts::create_user`], with a password that is already hashed.
-    pub(super) async fn add_user(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
-        self.check_new_user(user)?;
+    pub(super) async fn create_user_with_hash(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
+        self.validate_new_user(user)?;
         self.apply_edit(
             DirectoryEdit::CreateUser {
                 user: user.into(),
@@ -273,13 +273,13 @@ impl Accounts {
             && !self
                 .state
                 .access_directory()
-                .bindings()
+                .role_bindings()
                 .any(|(one, _)| one == role);
         if is_mapped {
             if !self.external_auth.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
-            self.require_external_accounts_level()?;
+            self.require_external_accounts_feature()?;
         }
         let (role, resource) = (role.into(), resource.into());
         let edit = match there {
@@ -317,7 +317,7 @@ impl Accounts {
             wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
         };
         let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
-        paginate(page, directory.bindings().filter(is_wanted).map(owned))
+        paginate(page, directory.role_bindings().filter(is_wanted).map(owned))
     }
 
     /// A page of permissions, each with role, resource and actions.
@@ -349,7 +349,7 @@ impl Accounts {
     ///
     /// # Errors
     /// The Raft write fails.
-    pub async fn require_logins(&self, required: bool, caller: &Caller) -> Result<()> {
+    pub async fn set_auth_required(&self, required: bool, caller: &Caller) -> Result<()> {
         self.apply_edit(DirectoryEdit::RequireLogins(required), caller)
             .await
     }
@@ -397,7 +397,7 @@ impl Accounts {
         });
     }
 
-    pub(super) fn require_external_accounts_level(&self) -> Result<()> {
+    pub(super) fn require_external_accounts_feature(&self) -> Result<()> {
         self.log.require_feature(
             Feature::ExternalAccounts,
             "external accounts and user locking",

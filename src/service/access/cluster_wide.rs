@@ -58,7 +58,7 @@ impl Access {
 impl ClusterAccess<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
     pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
-        let (mut requests, mut silent) = (self.access.unauthorized_requests.rows(), Vec::new());
+        let (mut requests, mut silent) = (self.access.unauthorized_requests.recent_summaries(), Vec::new());
         for (member, seen) in self
             .peers
             .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})

@@ -133,21 +133,21 @@ impl ConnectionCredentials {
 }
 
 impl Access {
-    /// Like [`Access::identify`], for a request on a connection with these credentials. A token that was valid when
+    /// Like [`Access::authenticate`], for a request on a connection with these credentials. A token that was valid when
     /// this connection first used it is accepted after its expiry, as long as the user and the password are unchanged,
     /// because some clients never log in again (docs/operations/client-connections.md).
     ///
     /// Also returns whether the credentials are new on this connection.
     ///
     /// # Errors
-    /// Same as [`Access::identify`].
-    pub async fn identify_on_connection(
+    /// Same as [`Access::authenticate`].
+    pub async fn authenticate_on_connection(
         &self,
         shown: &ConnectionCredentials,
         credentials: &Credentials<'_>,
         from: IpAddr,
     ) -> Result<(Identity, bool), AccessDenied> {
-        let who = match self.identify(credentials, from).await {
+        let who = match self.authenticate(credentials, from).await {
             Ok(who) => who,
             Err(AccessDenied::Token(TokenError::Expired)) => {
                 let login = credentials.token.and_then(|token| shown.find_by_token(token));
@@ -193,7 +193,7 @@ impl Access {
     }
 
     /// The identities that a client has authenticated as on its connection, newest first.
-    pub fn identities(&self, shown: &ConnectionCredentials) -> Vec<Identity> {
+    pub fn connection_identities(&self, shown: &ConnectionCredentials) -> Vec<Identity> {
         let directory = self.directory();
         let shown = shown.lock();
         let valid = shown.iter().rev().filter(|login| login.is_valid(&directory));
@@ -230,6 +230,6 @@ impl Access {
         let roles = identities.iter().flat_map(|who| who.roles(&directory));
         directory
             .visibility_filter(roles, kind, Some(namespace))
-            .unwrap_or_else(VisibilityFilter::nothing)
+            .unwrap_or_else(VisibilityFilter::deny_all)
     }
 }

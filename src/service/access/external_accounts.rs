@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use identity::SetUpError;
+use identity::SetupError;
 use identity::ldap::{LdapAuthenticator, LdapOutcome};
 use identity::oidc::OidcAuthenticator;
 use serde::{Deserialize, Serialize};
@@ -66,7 +66,7 @@ impl ExternalAuthenticator {
     pub fn new(
         settings: &settings::Company,
         proxy: Option<settings::Proxy>,
-    ) -> std::result::Result<ExternalAuthenticator, SetUpError> {
+    ) -> std::result::Result<ExternalAuthenticator, SetupError> {
         Ok(ExternalAuthenticator {
             ldap: settings.ldap.as_ref().map(LdapAuthenticator::new).transpose()?,
             oidc: settings
@@ -233,7 +233,7 @@ impl Access {
         // The account may have been renamed.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
-        if self.accounts.require_external_accounts_level().is_err() {
+        if self.accounts.require_external_accounts_feature().is_err() {
             return Err(AccessDenied::NotStored);
         }
         let stored = self
@@ -282,7 +282,7 @@ impl Access {
                 "the account is already linked to user {other}"
             )));
         }
-        self.accounts.require_external_accounts_level()?;
+        self.accounts.require_external_accounts_feature()?;
         let user = user.into();
         self.accounts
             .apply_edit(DirectoryEdit::Link { user, account }, caller)
@@ -294,7 +294,7 @@ impl Access {
     /// # Errors
     /// The user does not exist or is the last administrator, or the Raft write fails.
     pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
-        self.accounts.require_external_accounts_level()?;
+        self.accounts.require_external_accounts_feature()?;
         let user = user.into();
         self.accounts
             .apply_edit(DirectoryEdit::LockUser { user, locked }, caller)

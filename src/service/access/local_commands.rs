@@ -43,7 +43,7 @@ impl Access {
             }
             LocalCommand::AddUser { user, hash } => {
                 self.accounts
-                    .add_user(&user, PasswordHash::from_stored_hash(&hash), &caller)
+                    .create_user_with_hash(&user, PasswordHash::from_stored_hash(&hash), &caller)
                     .await?;
                 format!("created user {user}")
             }
@@ -78,7 +78,7 @@ impl Access {
                 let missing = format!(
                     "permission not found: {role} {resource} {actions} (see `rnacos permission list`)"
                 );
-                self.remove_existing(revoke, missing).await?;
+                self.remove_or_fail_if_missing(revoke, missing).await?;
                 format!("revoked {actions} on {resource} from role {role}")
             }
             LocalCommand::Ticket => return Ok(vec![self.local_tokens.issue()]),
@@ -97,7 +97,7 @@ impl Access {
         let unbind = self.accounts.unbind_role(role, user, caller);
         let named = user.unwrap_or("USER");
         let missing = format!("role binding not found: {role} {named} (see `rnacos role list`)");
-        self.remove_existing(unbind, missing).await?;
+        self.remove_or_fail_if_missing(unbind, missing).await?;
         Ok(format!(
             "removed role {role} from {}",
             user.unwrap_or("all users")
@@ -196,7 +196,7 @@ impl Access {
 
     /// Removes a role or a permission, and fails if it does not exist. The HTTP API ignores that case, but the command
     /// reports it, because a typo would leave the permission in place.
-    async fn remove_existing(
+    async fn remove_or_fail_if_missing(
         &self,
         removal: impl Future<Output = Result<()>>,
         missing: String,
@@ -219,7 +219,7 @@ impl Access {
             return Ok(());
         }
         let roles = directory
-            .bindings()
+            .role_bindings()
             .filter(|(role, _)| *role == ADMINISTRATOR_ROLE);
         let administrators: Vec<_> = roles.map(|(_, user)| user).collect();
         Err(Error::Invalid(if administrators.is_empty() {

@@ -93,7 +93,7 @@ impl LoginFailureLimiter {
     }
 
     /// Counts a wrong password.
-    pub(super) fn record(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
+    pub(super) fn record_failure(&self, from: IpAddr, user: &str, password: PasswordFingerprint) {
         let (now, from) = (clock::now(), rate_limit_address(from));
         let mut counted = self.counters.lock().unwrap_or_else(PoisonError::into_inner);
         if counted.len() >= COUNTERS_MAX {
@@ -129,41 +129,41 @@ impl LoginFailureLimiter {
 mod tests {
     use super::*;
 
-    fn password(number: u8) -> PasswordFingerprint {
+    fn password_fingerprint(number: u8) -> PasswordFingerprint {
         [number; 32]
     }
 
     /// True if even a password that has not been tried yet is rejected unchecked.
     fn blocks_new_password(failures: &LoginFailureLimiter, from: IpAddr, user: &str) -> bool {
-        failures.is_blocked(from, user, &password(9))
+        failures.is_blocked(from, user, &password_fingerprint(9))
     }
 
     #[tokio::test(start_paused = true)]
     async fn repeated_old_password_blocks_no_other_login() {
         let failures = LoginFailureLimiter::new(2);
         let here = IpAddr::from([10, 0, 0, 1]);
-        failures.record(here, "ann", password(1));
-        assert!(!failures.is_blocked(here, "ann", &password(1)));
-        failures.record(here, "ann", password(1));
-        assert!(failures.is_blocked(here, "ann", &password(1)));
-        assert!(!failures.is_blocked(here, "ann", &password(2)));
-        failures.record(here, "ann", password(2));
-        assert!(failures.is_blocked(here, "ann", &password(3)), "this is guessing");
+        failures.record_failure(here, "ann", password_fingerprint(1));
+        assert!(!failures.is_blocked(here, "ann", &password_fingerprint(1)));
+        failures.record_failure(here, "ann", password_fingerprint(1));
+        assert!(failures.is_blocked(here, "ann", &password_fingerprint(1)));
+        assert!(!failures.is_blocked(here, "ann", &password_fingerprint(2)));
+        failures.record_failure(here, "ann", password_fingerprint(2));
+        assert!(failures.is_blocked(here, "ann", &password_fingerprint(3)), "this is guessing");
     }
 
     #[tokio::test(start_paused = true)]
     async fn user_and_address_limits_last_one_minute() {
         let failures = LoginFailureLimiter::new(2);
         let (here, there) = (IpAddr::from([10, 0, 0, 1]), IpAddr::from([10, 0, 0, 2]));
-        failures.record(here, "ann", password(1));
+        failures.record_failure(here, "ann", password_fingerprint(1));
         assert!(!blocks_new_password(&failures, here, "ann"));
-        failures.record(here, "ann", password(2));
+        failures.record_failure(here, "ann", password_fingerprint(2));
         assert!(blocks_new_password(&failures, here, "ann"));
         assert!(
             !blocks_new_password(&failures, there, "ann") && !blocks_new_password(&failures, here, "bob")
         );
         for user in 0..38 {
-            failures.record(here, &user.to_string(), password(1));
+            failures.record_failure(here, &user.to_string(), password_fingerprint(1));
         }
         assert!(blocks_new_password(&failures, here, "bob"));
         tokio::time::advance(FAILURE_WINDOW).await;
@@ -174,13 +174,13 @@ mod tests {
     async fn eviction_keeps_blocked_clients_blocked() {
         let failures = LoginFailureLimiter::new(2);
         let rejected = IpAddr::from([10, 0, 0, 1]);
-        failures.record(rejected, "ann", password(1));
-        failures.record(rejected, "ann", password(2));
+        failures.record_failure(rejected, "ann", password_fingerprint(1));
+        failures.record_failure(rejected, "ann", password_fingerprint(2));
         for other in 0..u32::try_from(COUNTERS_MAX).expect("small") {
-            failures.record(
+            failures.record_failure(
                 IpAddr::from((0x0b00_0000 + other).to_be_bytes()),
                 "ann",
-                password(1),
+                password_fingerprint(1),
             );
         }
         assert!(blocks_new_password(&failures, rejected, "ann"));
@@ -191,8 +191,8 @@ mod tests {
     async fn ipv6_network_shares_one_counter() {
         let failures = LoginFailureLimiter::new(2);
         let address = |last: u16| IpAddr::from([0x2001, 0xdb8, 0, 1, 0, 0, 0, last]);
-        failures.record(address(1), "ann", password(1));
-        failures.record(address(2), "ann", password(2));
+        failures.record_failure(address(1), "ann", password_fingerprint(1));
+        failures.record_failure(address(2), "ann", password_fingerprint(2));
         assert!(blocks_new_password(&failures, address(3), "ann"));
         assert!(!blocks_new_password(
             &failures,

@@ -29,13 +29,13 @@ impl Access {
                 )?;
             }
         } else if caller.request_info.is_some() {
-            self.record_would_reject(caller, self.check_permission(&caller.identity, needs).err());
+            self.record_unenforced_denial(caller, self.check_permission(&caller.identity, needs).err());
         }
         Ok(())
     }
 
     /// Records a request that would be rejected if logins were required.
-    fn record_would_reject(&self, caller: &Caller, denied: Option<AccessDenied>) {
+    fn record_unenforced_denial(&self, caller: &Caller, denied: Option<AccessDenied>) {
         if let Some((request, denied)) = unauthorized_request(caller).zip(denied) {
             self.unauthorized_requests.record_served(&request, denied);
         }
@@ -112,9 +112,9 @@ impl CallerPermissions {
             return Ok(find()?);
         }
         if caller.request_info.is_some() {
-            access.record_would_reject(caller, find().err());
+            access.record_unenforced_denial(caller, find().err());
         }
-        Ok(VisibilityFilter::everything())
+        Ok(VisibilityFilter::allow_all())
     }
 
     /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
@@ -129,7 +129,7 @@ impl CallerPermissions {
     /// caller may read nothing.
     pub fn visibility_filter_or_empty(&self, kind: Kind) -> VisibilityFilter {
         self.visibility_filter(kind, None)
-            .unwrap_or_else(|_denied| VisibilityFilter::nothing())
+            .unwrap_or_else(|_denied| VisibilityFilter::deny_all())
     }
 
     /// Records that the request, or a part of it, was rejected.

@@ -4,7 +4,7 @@ use std::ops::Add;
 
 /// Counts of affected config listeners, service subscriptions and watch patterns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub struct PermissionReview {
+pub struct PermissionRecheckCounts {
     /// Number of listeners, subscriptions and patterns that this check suspended.
     pub suspended: usize,
     /// Number of listeners, subscriptions and patterns that this check resumed.
@@ -13,11 +13,11 @@ pub struct PermissionReview {
     pub withheld: usize,
 }
 
-impl Add for PermissionReview {
-    type Output = PermissionReview;
+impl Add for PermissionRecheckCounts {
+    type Output = PermissionRecheckCounts;
 
-    fn add(self, other: PermissionReview) -> PermissionReview {
-        PermissionReview {
+    fn add(self, other: PermissionRecheckCounts) -> PermissionRecheckCounts {
+        PermissionRecheckCounts {
             suspended: self.suspended + other.suspended,
             resumed: self.resumed + other.resumed,
             withheld: self.withheld + other.withheld,

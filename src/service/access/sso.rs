@@ -76,7 +76,7 @@ impl Access {
     /// The provider does not respond, or this node has not loaded any users yet.
     pub async fn start_sso_login(&self, page: &str) -> Result<LoginRedirect, SsoLoginError> {
         // The leader stores the token signing secret soon after the first start.
-        self.wait_for_bootstrap_condition(|access| access.directory().secret().is_some())
+        self.wait_for_bootstrap_condition(|access| access.directory().generated_secret().is_some())
             .await;
         let (oidc, key) = self.provider_and_flow_key()?;
         oidc.begin_login(&key, page)
@@ -119,7 +119,7 @@ impl Access {
         let unknown = SsoLoginError::Denied(AccessDenied::Starting);
         let oidc = self.external_auth.oidc.as_ref().ok_or(unknown)?;
         let directory = self.directory();
-        let secret = directory.secret().ok_or(unknown)?;
+        let secret = directory.generated_secret().ok_or(unknown)?;
         Ok((oidc, derive_flow_key(secret)))
     }
 

@@ -135,11 +135,11 @@ impl UnauthorizedRequestLog {
     /// Records that a client still has a subscription or similar state that would now be rejected. The original request
     /// may be old, so it is not counted.
     pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.add_to_row(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
+        self.increment_request_count(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }
 
     /// Total number of served requests that would be rejected if logins were required.
-    pub fn would_reject_count(&self) -> u64 {
+    pub fn unenforced_denial_count(&self) -> u64 {
         self.would_reject.load(Ordering::Relaxed)
     }
 
@@ -149,7 +149,7 @@ impl UnauthorizedRequestLog {
     }
 
     /// Unauthorized requests on this node from the last day, latest first.
-    pub fn rows(&self) -> Vec<UnauthorizedRequestSummary> {
+    pub fn recent_summaries(&self) -> Vec<UnauthorizedRequestSummary> {
         self.list(clock::wall_ms())
     }
 
@@ -165,11 +165,11 @@ impl UnauthorizedRequestLog {
             RequestDisposition::Rejected => &self.rejected,
         };
         count.fetch_add(1, Ordering::Relaxed);
-        self.add_to_row(request, answered, denied, now_ms, 1);
+        self.increment_request_count(request, answered, denied, now_ms, 1);
     }
 
     /// Increases the request count of a row by `more`, creating the row if necessary.
-    fn add_to_row(
+    fn increment_request_count(
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
@@ -291,7 +291,7 @@ mod tests {
 
     use super::*;
 
-    fn request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
+    fn unauthorized_request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
         UnauthorizedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
@@ -305,19 +305,19 @@ mod tests {
     fn identical_requests_merge_and_expire_after_one_day() {
         let observed = UnauthorizedRequestLog::default();
         observed.record(
-            &request("a", 1),
+            &unauthorized_request("a", 1),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             10,
         );
         observed.record(
-            &request("a", 1),
+            &unauthorized_request("a", 1),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             20,
         );
         observed.record(
-            &request("a", 2),
+            &unauthorized_request("a", 2),
             RequestDisposition::Rejected,
             AccessDenied::NotAllowed,
             30,
@@ -336,7 +336,7 @@ mod tests {
         let observed = UnauthorizedRequestLog::default();
         for number in 0..ROWS_MAX + 10 {
             observed.record(
-                &request(&number.to_string(), 1),
+                &unauthorized_request(&number.to_string(), 1),
                 RequestDisposition::Served,
                 AccessDenied::NoUser,
                 1,
@@ -344,7 +344,7 @@ mod tests {
         }
         let last = "ä".repeat(100);
         observed.record(
-            &request(&last, 2),
+            &unauthorized_request(&last, 2),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             RETENTION_MS + 1,

@@ -76,12 +76,12 @@ impl Access {
                 .map(str::to_owned)
                 .collect(),
             lacks_groups: company.is_some_and(|company| company.groups_missing),
-            missing_claim: self.missing_claim(company.map(AsRef::as_ref)),
+            missing_claim: self.missing_groups_claim(company.map(AsRef::as_ref)),
         })
     }
 
     /// The name of the groups claim, if the identity provider omitted it at the user's last login.
-    fn missing_claim(&self, company: Option<&ExternalUser>) -> Option<String> {
+    fn missing_groups_claim(&self, company: Option<&ExternalUser>) -> Option<String> {
         let oidc = self.external_auth.oidc.as_ref()?;
         let lacks_groups = company.is_some_and(|company| company.groups_missing);
         lacks_groups.then(|| oidc.groups_claim().to_owned())
@@ -109,7 +109,7 @@ impl Access {
             source: company.map(|company| company.account.source.to_string()),
             company_name: company.map(|company| company.account.name.to_string()),
             lacks_groups: company.is_some_and(|company| company.groups_missing),
-            missing_claim: self.missing_claim(company.map(AsRef::as_ref)),
+            missing_claim: self.missing_groups_claim(company.map(AsRef::as_ref)),
             roles: owned(&mut directory.bound_roles(username)),
             mapped_roles: owned(&mut directory.mapped_roles(username)),
             locked: user.is_some_and(|user| user.locked),

@@ -164,7 +164,7 @@ impl Agents {
         self.store.add_publish_step(&mut changes, card, caller)?;
         self.store.add_publish_step(
             &mut changes,
-            summary_document(namespace, name, &summary, expected),
+            agent_summary_config(namespace, name, &summary, expected),
             caller,
         )?;
         Ok(changes)
@@ -236,7 +236,7 @@ impl Agents {
             .ok_or_else(|| agent_not_found(name))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version
-            .or(summary.latest())
+            .or(summary.latest_version())
             .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
         let stored_type = string_field(&stored, "registrationType")
@@ -251,7 +251,7 @@ impl Agents {
                 healthy_only: true,
                 ..Filter::default()
             };
-            let hosts = self.store.registry.view(&service, &filter)?.hosts.into_iter();
+            let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
             let endpoints = hosts.map(|(endpoint, seen)| agent::Endpoint {
                 address: endpoint.ip.to_string(),
                 port: endpoint.port,
@@ -265,7 +265,7 @@ impl Agents {
             agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
         }
         card.insert("registrationType".to_owned(), stored_type.into());
-        if summary.latest() == Some(version) {
+        if summary.latest_version() == Some(version) {
             card.insert("latestVersion".to_owned(), true.into());
         }
         Ok(card)
@@ -287,12 +287,12 @@ impl Agents {
         self.store
             .configs
             .state
-            .for_each(&query, &VisibilityFilter::everything(), |entry| {
+            .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
                 let summary = AgentSummary::parse(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found
                     .extend(summary.filter(|summary| {
-                        visible.is_visible(&Resource::ai(namespace, Some(summary.name())))
+                        visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
                     }));
             });
         found.sort_by(|one, other| one.name().cmp(other.name()));
@@ -348,7 +348,7 @@ impl Agents {
                 } else {
                     self.store.add_publish_step(
                         &mut release,
-                        summary_document(namespace, name, &summary, expected),
+                        agent_summary_config(namespace, name, &summary, expected),
                         caller,
                     )?;
                 }
@@ -389,7 +389,7 @@ impl Agents {
     }
 }
 
-fn summary_document<'a>(
+fn agent_summary_config<'a>(
     namespace: &NamespaceId,
     name: &'a str,
     summary: &AgentSummary,

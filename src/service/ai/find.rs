@@ -42,7 +42,7 @@ impl AiRegistry {
         let mut found = Vec::new();
         for namespace in namespaces {
             let is_wanted =
-                |one: &str| name.matches(one) && visible.is_visible(&Resource::ai(namespace, Some(one)));
+                |one: &str| name.matches(one) && visible.is_visible(&Resource::for_ai_resource(namespace, Some(one)));
             let entry = |kind, name: &str| AiSearchHit {
                 kind,
                 namespace_id: namespace.as_public_str().to_owned(),
@@ -88,7 +88,7 @@ impl AiRegistry {
                     all.iter()
                         .filter(|(name, _)| is_wanted(name))
                         .map(|(name, resource)| AiSearchHit {
-                            version: resource.latest().map(|latest| latest.version.to_string()),
+                            version: resource.latest_version().map(|latest| latest.version.to_string()),
                             description: resource.description.to_string(),
                             is_off: resource.is_disabled,
                             ..entry(kind.into(), name)

@@ -91,7 +91,7 @@ impl McpServers {
                 .collect(),
             ..NewInstance::default()
         };
-        let (endpoint, instance) = new.check(self.store.registry.metadata_length_max())?;
+        let (endpoint, instance) = new.validate(self.store.registry.metadata_length_max())?;
         let place = ClientEndpoint {
             server: server.into(),
             service: service.clone(),
@@ -115,7 +115,7 @@ impl McpServers {
         registration: &McpEndpointRegistration,
         caller: &Caller,
     ) -> Result<()> {
-        let server = Resource::ai(&registration.namespace, Some(&registration.server));
+        let server = Resource::for_ai_resource(&registration.namespace, Some(&registration.server));
         self.store
             .releases
             .check_permission(caller, server, Action::Write)?;

@@ -98,7 +98,7 @@ impl McpIndex {
                 ..Query::all(namespace)
             };
             self.state
-                .for_each(&query, &VisibilityFilter::everything(), |entry| {
+                .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
                     names.set(&entry.key, server_name_from_summary(&entry))
                 });
         }

@@ -158,7 +158,7 @@ impl McpServers {
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let draft = summary.draft().filter(|_| audience == McpClientKind::Operators);
-        let version = version.or(summary.latest()).or(draft).unwrap_or("latest");
+        let version = version.or(summary.latest_version()).or(draft).unwrap_or("latest");
         if audience != McpClientKind::Operators
             && summary.hidden_versions().any(|(hidden, _)| hidden == version)
         {
@@ -178,7 +178,7 @@ impl McpServers {
             ),
         ];
         summary.add_response_fields(&mut server, id, namespace, version);
-        if !mcp::is_local(&server) {
+        if !mcp::is_local_process_server(&server) {
             let failed = RefCell::new(None);
             let (back, front) = mcp::resolve_endpoints(&server, |service| {
                 let found = self.healthy_addresses(service, namespace, name, caller);
@@ -295,7 +295,7 @@ impl McpServers {
             healthy_only: true,
             ..Filter::default()
         };
-        let hosts = self.store.registry.view(&service, &filter)?.hosts.into_iter();
+        let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
         Ok(hosts
             .map(|(endpoint, _)| (endpoint.ip.to_string(), endpoint.port))
             .collect())
@@ -310,7 +310,7 @@ impl McpServers {
         page: PageRequest,
     ) -> Page<Object> {
         let mut names = self.index.find_matching(namespace, pattern);
-        names.retain(|(name, _)| visible.is_visible(&Resource::ai(namespace, Some(name))));
+        names.retain(|(name, _)| visible.is_visible(&Resource::for_ai_resource(namespace, Some(name))));
         let total = names.len();
         let items = names.into_iter().skip(page.offset()).take(page.size);
         let items = items.filter_map(|(_, data_id)| {
@@ -338,12 +338,12 @@ impl McpServers {
     ) -> Result<ServiceKey> {
         self.store
             .releases
-            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
+            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Write)?;
         let known = self.require_server(namespace, name)?;
         let service = self.service_for_version(
             namespace,
             &known,
-            version.or(known.summary.latest()).unwrap_or_default(),
+            version.or(known.summary.latest_version()).unwrap_or_default(),
         )?;
         self.store
             .check_service_permission(caller, &service, Action::Write)?;

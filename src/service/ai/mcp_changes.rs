@@ -145,7 +145,7 @@ impl McpServers {
         let mut release = self.plan_version(new, &server, caller)?;
         let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &mcp::summary_data_id(&id));
         self.store
-            .add_publish_step(&mut release, summary_document(key, &summary, expected), caller)?;
+            .add_publish_step(&mut release, server_summary_config(key, &summary, expected), caller)?;
         Ok((server, release))
     }
 
@@ -170,7 +170,7 @@ impl McpServers {
                         .to_owned(),
                 ));
             }
-            let before = Resource::ai(
+            let before = Resource::for_ai_resource(
                 namespace,
                 Some(known.as_ref().map_or(name, |it| it.summary.name())),
             );
@@ -273,10 +273,10 @@ impl McpServers {
             let versions = chosen(&summary)?;
             for version in &versions {
                 summary
-                    .state(version)
+                    .version_state(version)
                     .ok_or_else(|| version_not_found(name, version))?;
                 summary.remove_version(version);
-                summary.remove_hidden(version);
+                summary.remove_hidden_version(version);
                 for (group, data_id) in mcp::version_config_keys(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
                     self.store
@@ -289,7 +289,7 @@ impl McpServers {
             } else {
                 self.store.add_publish_step(
                     &mut release,
-                    summary_document(key, &summary, expected),
+                    server_summary_config(key, &summary, expected),
                     caller,
                 )?;
             }
@@ -322,7 +322,7 @@ impl McpServers {
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
                 let document =
-                    summary_document(known.entry.key.clone(), &summary, known.write_precondition());
+                    server_summary_config(known.entry.key.clone(), &summary, known.write_precondition());
                 self.store.add_publish_step(&mut release, document, caller)?;
             }
             Ok((value, self.store.releases.execute(caller, release).await?))
@@ -348,7 +348,7 @@ impl McpServers {
             let version = version.or(summary.draft()).map(str::to_owned);
             let version = version.ok_or_else(|| version_not_found(name, "in draft state"))?;
             let from = summary
-                .state(&version)
+                .version_state(&version)
                 .ok_or_else(|| version_not_found(name, &version))?;
             let to = turn.target_state(from).ok_or_else(|| {
                 let from = from.as_str();
@@ -360,7 +360,7 @@ impl McpServers {
             if (from != to || wants_latest) && to == State::Online {
                 let is_newer = wants_latest
                     || summary
-                        .latest()
+                        .latest_version()
                         .is_none_or(|latest| version::compare(&version, latest).is_gt());
                 summary.release_version(
                     id,
@@ -370,7 +370,7 @@ impl McpServers {
                 );
             } else if from != to {
                 summary.hide_version(&version, to, clock::wall_ms());
-                if let Some(latest) = summary.latest().map(str::to_owned) {
+                if let Some(latest) = summary.latest_version().map(str::to_owned) {
                     summary.copy_shared_fields(&self.stored_specification(namespace, name, id, &latest)?);
                 }
             }
@@ -380,7 +380,7 @@ impl McpServers {
     }
 }
 
-fn summary_document(
+fn server_summary_config(
     key: ConfigKey,
     summary: &McpServerSummary,
     expected: StepPrecondition,
@@ -422,7 +422,7 @@ fn check_release_mode(
             AiRejection::Exists,
             format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
-        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.state(version).is_some() => {
+        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.version_state(version).is_some() => {
             Err(ai_rejection_error(
                 AiRejection::ServerVersionExists,
                 format!("MCP server {name} already has version {version}"),

@@ -121,7 +121,7 @@ impl McpServers {
             port,
             ..NewInstance::default()
         };
-        let (endpoint, instance) = instance.check(self.store.registry.metadata_length_max())?;
+        let (endpoint, instance) = instance.validate(self.store.registry.metadata_length_max())?;
         Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
@@ -133,7 +133,7 @@ impl McpServers {
             // In a read-only namespace that is synced from another site, only the sync writes instances.
             let is_copy = followed
                 .as_ref()
-                .is_some_and(|task| task.is_remote_owned(&namespace));
+                .is_some_and(|task| task.is_namespace_read_only(&namespace));
             let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
                 continue;
             };
@@ -220,7 +220,7 @@ impl McpServers {
         let is_listed = self
             .index
             .find(namespace, name)
-            .is_some_and(|it| it.summary.state(version).is_some());
+            .is_some_and(|it| it.summary.version_state(version).is_some());
         let is_used = || {
             self.registration_services(namespace, name)
                 .is_ok_and(|all| all.contains(&service))
@@ -230,7 +230,7 @@ impl McpServers {
             .configs
             .state
             .sync_task()
-            .is_some_and(|task| task.is_remote_owned(namespace));
+            .is_some_and(|task| task.is_namespace_read_only(namespace));
         (self.is_auto_created(&service) && !is_listed && !is_copy && !is_used()).then_some(service)
     }
 
@@ -249,7 +249,7 @@ impl McpServers {
             with_disabled: true,
             ..Filter::default()
         };
-        let hosts = self.store.registry.view(service, &filter)?.hosts;
+        let hosts = self.store.registry.consumer_view(service, &filter)?.hosts;
         Ok(hosts.into_iter().map(|(endpoint, _)| endpoint).collect())
     }
 }

@@ -87,7 +87,7 @@ fn invalid_prompt_error(error: serde_json::Error) -> Error {
 
 impl VersionContent {
     /// The content as it is stored.
-    async fn content(&self, message: &str, caller: &Caller) -> Result<Content> {
+    async fn to_stored_content(&self, message: &str, caller: &Caller) -> Result<Content> {
         let bytes = match self {
             VersionContent::Prompt(prompt) => prompt.to_json().map_err(invalid_prompt_error)?,
             VersionContent::Skill(skill) => {
@@ -111,7 +111,7 @@ impl VersionContent {
     fn update_description(&self, resource: &mut Resource, version: &str) {
         if let VersionContent::Skill(skill) = self
             && resource
-                .description_version()
+                .version_providing_description()
                 .is_some_and(|stored| *stored.version == *version)
         {
             resource.description = skill.description.as_str().into();
@@ -160,7 +160,7 @@ impl AiResources {
                     (Some(version.to_string()), named == Some(version))
                 }
             };
-            let content = body.content(&new.message, caller).await?;
+            let content = body.to_stored_content(&new.message, caller).await?;
             // Skip duplicate content even if the newest version is offline: withdrawn content must not
             // reappear under another version number.
             if let Some(newest) = before
@@ -237,10 +237,10 @@ impl AiResources {
             let draft = before
                 .draft()
                 .ok_or_else(|| rejection_error(AiResourceError::NoDraft))?;
-            let content = body.content(message, caller).await?;
+            let content = body.to_stored_content(message, caller).await?;
             let mut after = Resource::clone(&before);
             body.update_description(&mut after, &draft.version);
-            let contents = after.change_draft(content).map_err(rejection_error)?;
+            let contents = after.update_draft_content(content).map_err(rejection_error)?;
             self.release_if_unchanged(key, &before, Some(after), contents, caller)
                 .await
         })
@@ -286,7 +286,7 @@ impl AiResources {
         Ok(self
             .applied
             .find(&remote_version_key(copy)?)
-            .and_then(|here| here.differences(copy, md5)))
+            .and_then(|here| here.differing_properties(copy, md5)))
     }
 
     /// Imports a version from a remote registry; see [`Resource::take`].
@@ -300,7 +300,7 @@ impl AiResources {
         caller: &Caller,
     ) -> Result<ReleaseResult> {
         let key = &remote_version_key(&copy)?;
-        let copy = &run_blocking(move || copy.check().map(|()| copy))
+        let copy = &run_blocking(move || copy.validate().map(|()| copy))
             .await?
             .map_err(Error::Invalid)?;
         retry_on_conflict(|| async move {
@@ -411,7 +411,7 @@ fn with_new_attributes(
 
 /// Rejects a new prompt or skill version if the latest version is not the one that the client expects.
 fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
-    let latest = resource.latest().map_or("", |latest| &latest.version);
+    let latest = resource.latest_version().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {
         true => Ok(()),
         false => Err(Error::Conflict(format!(

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::service::base::caller::Caller;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::config::{Configs, NewConfig, RawConfigName};
+use crate::service::config::{Configs, PublishRequest, RawConfigName};
 use crate::service::naming::{ServiceName, ServiceRegistry};
 use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
@@ -56,7 +56,7 @@ impl AiStore {
         name: &str,
     ) -> Result<()> {
         self.releases
-            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Read)
+            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Read)
     }
 
     /// Like [`AiStore::check_read_permission`], for write routes.
@@ -68,7 +68,7 @@ impl AiStore {
     ) -> Result<()> {
         self.releases.check_permission(
             caller,
-            Resource::ai(namespace, Some(name)),
+            Resource::for_ai_resource(namespace, Some(name)),
             caller.release_options.required_action(),
         )
     }
@@ -87,7 +87,7 @@ impl AiStore {
     ) -> Result<()> {
         let namespace = service.namespace_id();
         let owner = mcp::owning_server_name(service);
-        let server = owner.as_deref().map(|name| Resource::ai(&namespace, Some(name)));
+        let server = owner.as_deref().map(|name| Resource::for_ai_resource(&namespace, Some(name)));
         if server.is_some_and(|server| self.releases.check_permission(caller, server, action).is_ok()) {
             return Ok(());
         }
@@ -102,14 +102,14 @@ impl AiStore {
         document: AiConfigDocument<'_>,
         caller: &Caller,
     ) -> Result<()> {
-        let new = NewConfig {
+        let new = PublishRequest {
             name: RawConfigName::from_key(&document.key),
             content: Some(document.content.into()),
             app_name: Some(document.name),
             config_tags: Some(document.tags.into()),
             kind: Some("json"),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         };
         release.publish(self.configs.prepare_publish(new, caller)?, document.expected);
         Ok(())

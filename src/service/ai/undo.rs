@@ -11,7 +11,7 @@ use crate::service::config::undo::{ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{AiResourceWrite, Key, Kind, Resource, State};
-use domain::config::has_reason;
+use domain::config::message_contains_reason;
 use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;
 use domain::state::Record;
@@ -30,7 +30,7 @@ impl AiResources {
     ) -> Result<ReleasesByLogIndex> {
         let mut found = ReleasesByLogIndex::new();
         self.for_each_change(namespace, |_, record| {
-            if record.release != 0 && has_reason(&record.reason, reason) {
+            if record.release != 0 && message_contains_reason(&record.reason, reason) {
                 let release = (record.release, record.at_ms, record.user.clone());
                 found.entry(record.release).or_insert(release);
             }

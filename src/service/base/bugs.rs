@@ -58,8 +58,8 @@ pub(in crate::service) fn inject_registration_bug(
     endpoint: &Endpoint,
     instance: &mut Instance,
 ) -> bool {
-    has_redo_bug()
-        && discovery.with_registry(|registry, _| inject_redo_bug(registry, service, endpoint, instance))
+    has_reregistration_bug()
+        && discovery.with_registry(|registry, _| inject_reregistration_bug(registry, service, endpoint, instance))
 }
 
 /// Fault injection: mishandles a batch registration. Returns true if the caller must skip the normal
@@ -79,18 +79,18 @@ pub(in crate::service) fn inject_batch_registration_bug(
             added.is_ok()
         });
     }
-    if !has_redo_bug() {
+    if !has_reregistration_bug() {
         return false;
     }
-    set.retain_mut(|(endpoint, instance, _)| !inject_redo_bug(registry, service, endpoint, instance));
+    set.retain_mut(|(endpoint, instance, _)| !inject_reregistration_bug(registry, service, endpoint, instance));
     set.is_empty()
 }
 
-fn has_redo_bug() -> bool {
+fn has_reregistration_bug() -> bool {
     is_enabled(Bug::RedoChanges) || is_enabled(Bug::RedoIgnored)
 }
 
-fn inject_redo_bug(
+fn inject_reregistration_bug(
     registry: &Registry,
     service: &ServiceKey,
     endpoint: &Endpoint,

@@ -43,7 +43,7 @@ impl ReplicatedLog {
 
     /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
     pub(in crate::service) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
-        self.check_command_locally_owned(caller, &command)?;
+        self.check_command_namespaces_writable(caller, &command)?;
         self.submit_command(caller, self.audit_author(caller, &command), command)
             .await
     }
@@ -56,7 +56,7 @@ impl ReplicatedLog {
         series: &MultiPartRelease,
         command: Command,
     ) -> Result<Outcome> {
-        self.check_command_locally_owned(caller, &command)?;
+        self.check_command_namespaces_writable(caller, &command)?;
         let mut id = series.id.lock().await;
         let author = Author {
             release: Some(id.unwrap_or_default()),
@@ -89,7 +89,7 @@ impl ReplicatedLog {
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         loop {
             self.readiness.check_not_lagging()?;
-            let revision = self.confirm_access(caller, &command)?;
+            let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
                 .propose_checked(author.as_ref(), revision, &command, deadline)
@@ -106,7 +106,7 @@ impl ReplicatedLog {
 
     /// Checks that the caller may still write the command. Returns the revision of the access control data
     /// that was checked, if the state machine can verify it.
-    fn confirm_access(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
+    fn recheck_authorization(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
@@ -143,13 +143,13 @@ impl ReplicatedLog {
     }
 
     /// Rejects commands that change read-only namespaces synced from another site.
-    fn check_command_locally_owned(&self, caller: &Caller, command: &Command) -> Result<()> {
+    fn check_command_namespaces_writable(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.sync_task() {
             Some(task) if task.is_read_only => {
                 let changed = command.changed_namespaces();
                 changed
                     .iter()
-                    .try_for_each(|id| self.check_locally_owned(caller, id))
+                    .try_for_each(|id| self.check_namespace_writable(caller, id))
             }
             _ => Ok(()),
         }
@@ -157,7 +157,7 @@ impl ReplicatedLog {
 
     /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
     /// the sync may let a change through; the sync then reverts and reports it.
-    pub(in crate::service) fn check_locally_owned(
+    pub(in crate::service) fn check_namespace_writable(
         &self,
         caller: &Caller,
         namespace: &NamespaceId,
@@ -165,7 +165,7 @@ impl ReplicatedLog {
         let owner = self
             .state
             .sync_task()
-            .filter(|task| task.is_remote_owned(namespace));
+            .filter(|task| task.is_namespace_read_only(namespace));
         match owner {
             Some(task) if caller.identity != Identity::RegistrySync => Err(Error::Invalid(format!(
                 "namespace {namespace} is a read-only copy: change it at {}",
@@ -182,7 +182,7 @@ impl ReplicatedLog {
         command: &Command,
     ) -> Result<Option<Outcome>> {
         self.catch_up().await?;
-        self.check_command_locally_owned(caller, command)?;
+        self.check_command_namespaces_writable(caller, command)?;
         let author = caller.author();
         self.consensus.check(Some(&author), command)?;
         let is_emergency = author.author_type == AuthorType::Person

@@ -6,7 +6,7 @@
 //! copy of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent
 //! instances are therefore served only after this node has caught up with a leader. If it finds no leader but has local
 //! data, it serves that data after a while, because a stale config is better than none. It then knows that it may be
-//! stale ([`Readiness::is_current`]) and never returns "not found".
+//! stale ([`Readiness::is_up_to_date`]) and never returns "not found".
 //!
 //! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
 //! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
@@ -95,7 +95,7 @@ impl Readiness {
     }
 
     /// Whether this node may return "not found": it has caught up, and knows of no entry that it is missing.
-    pub fn is_current(&self) -> bool {
+    pub fn is_up_to_date(&self) -> bool {
         self.has_caught_up()
             && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))
     }
@@ -184,12 +184,12 @@ impl Readiness {
     }
 
     /// Marks this node as up to date.
-    pub(crate) fn set_current(&self) {
+    pub(crate) fn set_up_to_date(&self) {
         self.advance_stage(STAGE_UP_TO_DATE);
     }
 
     /// Allows clients to connect, while replicated data is not available yet.
-    pub(crate) fn set_naming_only(&self) {
+    pub(crate) fn allow_naming_requests(&self) {
         self.advance_stage(STAGE_NAMING_ONLY);
     }
 
@@ -204,14 +204,14 @@ impl Readiness {
         loop {
             // An empty node must not accept clients early: it may be about to join a cluster that has data.
             if consensus.applied().0 > 0 {
-                self.set_naming_only();
+                self.allow_naming_requests();
             }
             if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
                 tracing::info!(
                     ms = started.elapsed().as_millis() as u64,
                     "caught up with the leader"
                 );
-                return self.set_current();
+                return self.set_up_to_date();
             }
             if consensus.applied() > applied {
                 (applied, moved) = (consensus.applied(), clock::now());

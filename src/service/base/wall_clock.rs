@@ -105,7 +105,7 @@ impl WallClock {
     }
 
     /// Like [`WallClock::trusted_now_ms`], but only if this process has seen no jump within the last hour.
-    pub fn settled_now_ms(&self) -> Option<i64> {
+    pub fn now_ms_if_no_recent_jump(&self) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
@@ -114,7 +114,7 @@ impl WallClock {
 
     /// Like [`WallClock::trusted_now_ms`], but only if the clock has run for `time` without a jump. Startup
     /// counts as a jump, because a wrong clock is often corrected while the machine boots.
-    pub fn stable_now_ms(&self, time: Duration) -> Option<i64> {
+    pub fn now_ms_if_stable_for(&self, time: Duration) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
@@ -236,15 +236,15 @@ mod tests {
     const YEAR_MS: i64 = 365 * 86_400_000;
 
     /// A simulated node with ID 1, whose clock is under test.
-    struct Node {
+    struct SimulatedNode {
         history: ClockHistory,
         voters: Configuration,
         /// The correct time in the simulation, without clock errors.
         now: ClockReading,
     }
 
-    impl Node {
-        fn with_voters(voters: u64) -> Node {
+    impl SimulatedNode {
+        fn with_voters(voters: u64) -> SimulatedNode {
             let now = ClockReading {
                 wall_ms: 50 * YEAR_MS,
                 at: clock::now(),
@@ -253,7 +253,7 @@ mod tests {
                 voters: (1..=voters).map(NodeId).collect(),
                 ..Configuration::default()
             };
-            Node {
+            SimulatedNode {
                 history: ClockHistory::new(NodeId(1), now),
                 voters,
                 now,
@@ -283,7 +283,7 @@ mod tests {
     #[test]
     fn jump_is_detected_before_next_peer_query() {
         for error_ms in [YEAR_MS, -YEAR_MS, 62_000] {
-            let mut node = Node::with_voters(3);
+            let mut node = SimulatedNode::with_voters(3);
             assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
             let check = node.run_round(error_ms, &[]);
             assert_eq!(check.status, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
@@ -295,7 +295,7 @@ mod tests {
 
     #[test]
     fn clock_is_trusted_despite_small_skew_or_one_wrong_follower() {
-        let mut node = Node::with_voters(3);
+        let mut node = SimulatedNode::with_voters(3);
         assert_eq!(node.run_round(0, &[YEAR_MS, 0]).status, ClockStatus::Confirmed);
         assert_eq!(node.run_round(50_000, &[0, 0]).status, ClockStatus::Confirmed);
     }
@@ -307,7 +307,7 @@ mod tests {
             (&[YEAR_MS], ClockStatus::Disputed),
             (&[], ClockStatus::Unconfirmed),
         ] {
-            let mut node = Node::with_voters(3);
+            let mut node = SimulatedNode::with_voters(3);
             assert!((0..5).all(|_| node.run_round(0, errors_ms).trusted_ms.is_none()));
             let check = node.run_round(0, errors_ms);
             assert_eq!(
@@ -319,7 +319,7 @@ mod tests {
 
     #[test]
     fn single_node_detects_each_clock_jump() {
-        let mut node = Node::with_voters(1);
+        let mut node = SimulatedNode::with_voters(1);
         assert_eq!(node.run_round(0, &[]).since_jump, None);
         assert_eq!(node.run_round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));
         assert_eq!(

@@ -20,7 +20,7 @@ pub use domain::overload::{Client, RESPONSE_BYTES_PER_COST_UNIT, Request};
 use engine::addresses::{ConnectionsByAddress, CountedConnection};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Maximum number of queued requests per connection. Additional ones are rejected immediately, unless they are exempt.
 const QUEUED_PER_CONNECTION_MAX: usize = 64;
@@ -149,7 +149,7 @@ impl Admission {
     ///
     /// # Errors
     /// The address has too many connections. The connection must be closed.
-    pub fn check_connection(
+    pub fn check_connection_limit(
         &self,
         slot: &ConnectionSlot,
         tally: impl FnOnce() -> ClientCounterKey,
@@ -257,7 +257,7 @@ impl Admission {
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
         self.request_stats.charge(tally, cost, now);
         if self.is_overloaded() {
-            self.lock_controller().charge(client, cost, self.elapsed(now));
+            self.lock_controller().charge_extra_cost(client, cost, self.elapsed(now));
         }
     }
 
@@ -272,7 +272,7 @@ impl Admission {
         self.update_controller(|gate| gate.set_limits(limits));
     }
 
-    pub(in crate::service) fn render_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_metrics(&self, page: &mut MetricsWriter) {
         page.add_integer(&names::PRESSURE, &[], u64::from(self.is_overloaded()));
         for (family, counts) in [
             (&names::DELAYED, &self.counts.delayed[..]),

@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 
 /// The client rate limits of the cluster.
 #[derive(Debug)]
-pub struct Limits {
+pub struct ClientRateLimits {
     log: ReplicatedLog,
     state: Arc<Reader>,
     documents: Documents,
@@ -29,9 +29,9 @@ pub struct Limits {
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
-impl Limits {
-    pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> Limits {
-        Limits {
+impl ClientRateLimits {
+    pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> ClientRateLimits {
+        ClientRateLimits {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: Documents::new(&shared.log, &shared.state),
@@ -68,7 +68,7 @@ impl Limits {
                 )));
             };
             if self.documents.replace(caller, &seen, Some(&limit)).await? {
-                self.enforce();
+                self.reload_if_changed();
                 return Ok(number);
             }
         }
@@ -77,7 +77,7 @@ impl Limits {
 
     /// A warning if the user named in a rate limit does not exist or is an administrator.
     pub fn user_warning(&self, limit: &Limit) -> Option<&'static str> {
-        limit.warning(&self.state.access_directory())
+        limit.no_effect_warning(&self.state.access_directory())
     }
 
     /// Removes a rate limit.
@@ -90,12 +90,12 @@ impl Limits {
             false => Err(Error::NotFound(format!("limit {number} not found"))),
         };
         self.documents.update::<Limit>(caller, &number, removal).await?;
-        self.enforce();
+        self.reload_if_changed();
         Ok(())
     }
 
     /// Passes the current limits to admission control, if they may have changed.
-    pub(super) fn enforce(&self) {
+    pub(super) fn reload_if_changed(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();
         if Arc::ptr_eq(&enforced.0, &documents) && enforced.1.contains(&clock::wall_ms()) {

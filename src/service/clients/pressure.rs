@@ -60,7 +60,7 @@ impl Clients {
                 () if busy < IDLE_UTILIZATION => LoadLevel::Idle,
                 () => LoadLevel::Busy,
             });
-            self.limits.enforce();
+            self.limits.reload_if_changed();
         }
     }
 

@@ -249,7 +249,7 @@ mod tests {
         connection
     }
 
-    fn ids(found: &[ClientProcess]) -> Vec<(usize, Vec<&str>)> {
+    fn connection_ids_by_process(found: &[ClientProcess]) -> Vec<(usize, Vec<&str>)> {
         fn connection_ids(one: &ClientProcess) -> Vec<&str> {
             one.connections.iter().map(|(_, client)| &*client.id).collect()
         }
@@ -268,7 +268,7 @@ mod tests {
             connection("f", "10.0.0.2", "naming", 900_000),
         ]);
         assert_eq!(
-            ids(&found),
+            connection_ids_by_process(&found),
             [(1, vec!["a", "b"]), (1, vec!["c", "d"]), (1, vec!["e", "f"])]
         );
         assert_eq!(found[0].application, "");
@@ -281,7 +281,7 @@ mod tests {
             with_application_name(connection("b", "10.0.0.1", "config", 60_000), "order"),
         ];
         let found = group_into_processes(connections.clone());
-        assert_eq!(ids(&found), [(1, vec!["a", "b"])]);
+        assert_eq!(connection_ids_by_process(&found), [(1, vec!["a", "b"])]);
         assert_eq!(found[0].application, "order");
 
         connections.extend([
@@ -293,7 +293,7 @@ mod tests {
         let names: Vec<_> = found.iter().map(|one| one.application.as_str()).collect();
         assert_eq!(names, ["", "order", "payment"]);
         let expected = [(1, vec!["a"]), (1, vec!["b", "c"]), (1, vec!["d", "e"])];
-        assert_eq!(ids(&found), expected);
+        assert_eq!(connection_ids_by_process(&found), expected);
     }
 
     #[test]
@@ -305,7 +305,7 @@ mod tests {
             connection("d", "10.0.0.1", "naming", 30),
             with_application_name(connection("e", "10.0.0.1", "config", 60_000), "report"),
         ]);
-        assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
+        assert_eq!(connection_ids_by_process(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
         assert_eq!(
             (found[0].application.as_str(), found[0].begun_ms),
             ("order, payment", 0)
@@ -320,6 +320,6 @@ mod tests {
             connection("c", "10.0.0.1", "config", 20),
             connection("d", "10.0.0.1", "config", 30),
         ]);
-        assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"])]);
+        assert_eq!(connection_ids_by_process(&found), [(2, vec!["a", "b", "c", "d"])]);
     }
 }

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::Clients;
-use crate::service::peer_queries::{NamedService, PeerQuery};
+use crate::service::peer_queries::{QueriedService, PeerQuery};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::clock;
@@ -135,7 +135,7 @@ impl Clients {
     ) -> Vec<DisconnectReport> {
         let question = PeerQuery::Departed {
             at_ms,
-            service: service.map(NamedService::from_key),
+            service: service.map(QueriedService::from_key),
             ip: ip.to_owned(),
         };
         let mut all = self.recent_disconnects.find_closed_around(at_ms, service, ip);

@@ -358,7 +358,7 @@ impl ClientRequestStats {
     }
 
     /// Requests per second of the busiest client during the last complete minute.
-    pub(in crate::service) fn max_per_second(&self, now: Instant) -> f64 {
+    pub(in crate::service) fn max_request_rate(&self, now: Instant) -> f64 {
         let mut max = 0;
         self.visit_last_minute_counts(now, |_, requests| max = max.max(requests));
         max as f64 / MINUTE.as_secs_f64()
@@ -617,7 +617,7 @@ mod tests {
         };
         assert_eq!(names(seconds_later(start, 59)), []);
         assert_eq!(names(seconds_later(start, 60)), [("busy".to_owned(), 10.0)]);
-        assert!((busiest.max_per_second(seconds_later(start, 60)) - 10.0).abs() < 1e-9);
+        assert!((busiest.max_request_rate(seconds_later(start, 60)) - 10.0).abs() < 1e-9);
         assert_eq!(names(seconds_later(start, 120)), []);
     }
 

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::notices::Notice;
 use engine::capacity::{Capacity, LimitUsage, WatchKind};
 use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
-use engine::metrics::{GrpcMetrics, Page, names, process};
+use engine::metrics::{GrpcMetrics, MetricsWriter, names, process};
 
 /// Reads the usage of each capacity limit from the component that enforces it.
 #[derive(Debug)]
@@ -83,7 +83,7 @@ impl CapacityGauges {
     }
 
     /// Adds the capacity metrics to the metrics page.
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         page.add_header(&names::NAMING_WIDE_LIST);
         for (service, bytes) in self.discovery.oversized_services() {
             let namespace = service.namespace_id();
@@ -94,7 +94,7 @@ impl CapacityGauges {
             page.add_integer(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
         }
         for share in self.usage() {
-            page.add_number(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
+            page.add_float(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
         }
     }
 }

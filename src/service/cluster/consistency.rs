@@ -24,15 +24,15 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use self::clocks::{ClockOffset, ClockSkewTracker};
-use self::comparison::{Comparison, MemberDigests, add_log_conflict};
+use self::comparison::{StateComparison, MemberDigests, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
 use crate::service::base::wall_clock::{ClockReading, WallClock};
 use crate::service::peer_queries::PeerQuery;
-use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestPoint};
+use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtIndex};
 use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, ExpectedPeer, PeerClient, ReplicaState};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
@@ -108,7 +108,7 @@ type MemberConnections = BTreeMap<NodeId, (Member, PeerClient)>;
 impl Cluster {
     /// Periodically compares this node's state digests with those of its peers. Never returns.
     pub async fn compare_states(&self) {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         let mut lines = MemberConnections::new();
         let mut stood = BTreeSet::new();
         let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::default());
@@ -143,7 +143,7 @@ impl Cluster {
                 .values()
                 .flat_map(|member| member.points.keys().copied())
                 .collect();
-            let own = places.iter().filter_map(|index| self.state.digest_point(*index));
+            let own = places.iter().filter_map(|index| self.state.digest_at_index(*index));
             let own = MemberDigests {
                 boot: here.boot,
                 digest_version: DIGEST_DEFINITION,
@@ -240,8 +240,8 @@ impl Cluster {
         let asked = at
             .iter()
             .take(QUERIED_INDEXES_MAX)
-            .filter_map(|index| self.state.digest_point(Index(*index)));
-        let points = asked.chain(self.state.newest_digest_point());
+            .filter_map(|index| self.state.digest_at_index(Index(*index)));
+        let points = asked.chain(self.state.newest_digest());
         StateDigests {
             definition: DIGEST_DEFINITION,
             points: points
@@ -253,15 +253,15 @@ impl Cluster {
         }
     }
 
-    pub(in crate::service) fn render_consistency_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_consistency_metrics(&self, page: &mut MetricsWriter) {
         let found = self.consistency.result.load();
         page.add_integer(&names::STATE_DIFFERS, &[], found.differing as u64);
-        page.add_number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
+        page.add_float(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
 
     /// The log indexes for which peers are asked for their state digests.
     fn indexes_to_query(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
-        let Some(newest) = self.state.newest_digest_point() else {
+        let Some(newest) = self.state.newest_digest() else {
             return Vec::new();
         };
         let mark = newest.index.0 / CHECKPOINT_INTERVAL;
@@ -376,8 +376,8 @@ async fn query_member(
     Some((line, response))
 }
 
-fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
-    Some(DigestPoint {
+fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestAtIndex> {
+    Some(DigestAtIndex {
         index: Index(*index),
         log: Checksum(*log),
         state: Digest(u128::from_str_radix(state, 16).ok()?),
@@ -405,7 +405,7 @@ mod tests {
 
     #[test]
     fn digest_point_round_trips() {
-        let point = DigestPoint {
+        let point = DigestAtIndex {
             index: Index(u64::MAX),
             log: Checksum(7),
             state: Digest(u128::MAX - 1),

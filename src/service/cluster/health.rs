@@ -38,7 +38,7 @@ impl Cluster {
     ///
     /// # Errors
     /// The node is unhealthy; the message describes the problem.
-    pub fn health(&self) -> Result<(), String> {
+    pub fn check_health(&self) -> Result<(), String> {
         self.check_data_health()?;
         let status = self.log.consensus().status();
         if status.space != DiskSpaceLevel::Ample {
@@ -56,8 +56,8 @@ impl Cluster {
     /// simultaneously, so they are ignored.
     ///
     /// # Errors
-    /// Same as [`Cluster::health`].
-    pub fn readiness(&self) -> Result<(), String> {
+    /// Same as [`Cluster::check_health`].
+    pub fn check_readiness(&self) -> Result<(), String> {
         self.check_data_health()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
         self.check_caught_up()
@@ -135,6 +135,6 @@ impl Cluster {
     /// The highest ID that a config or a history row can currently have, and the ID of this node.
     pub fn max_config_id(&self) -> (u64, u64) {
         let node = self.log.consensus().status().identity.id.0;
-        (domain::state::first_id(self.log.consensus().applied()), node)
+        (domain::state::first_id_for_log_index(self.log.consensus().applied()), node)
     }
 }

@@ -202,7 +202,7 @@ impl Cluster {
             && !self.readiness.is_lagging();
         DataDirState {
             counts: is_sound && is_current && status.space == DiskSpaceLevel::Ample,
-            damage: self.state.verifier().latest_report().corruption_messages(),
+            damage: self.state.table_verifier().latest_report().corruption_messages(),
             excess_index: self.node.writer.excess_index.load(Acquire),
             excess_bytes: self.node.writer.excess_bytes.load(Relaxed),
         }
@@ -212,7 +212,7 @@ impl Cluster {
     pub(super) fn corruption_warning(&self) -> Option<String> {
         let damage = Some(
             self.state
-                .verifier()
+                .table_verifier()
                 .latest_report()
                 .corruption_messages()
                 .join("; "),

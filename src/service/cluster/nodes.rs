@@ -13,7 +13,7 @@ use engine::error::{Error, Result};
 /// Load of a node.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]
-pub struct Load {
+pub struct NodeLoad {
     /// `host:port` of the node's HTTP port, as clients reach it.
     pub address: String,
     /// Number of clients connected over gRPC.
@@ -33,7 +33,7 @@ pub struct Node {
     /// offset.
     pub address: String,
     /// Load of the node; `None` if it does not respond.
-    pub load: Option<Load>,
+    pub load: Option<NodeLoad>,
 }
 
 #[cfg(test)]
@@ -43,9 +43,9 @@ impl Node {
         Node {
             id,
             address: format!("10.0.0.{id}:8848"),
-            load: clients.map(|clients| Load {
+            load: clients.map(|clients| NodeLoad {
                 clients,
-                ..Load::default()
+                ..NodeLoad::default()
             }),
         }
     }
@@ -62,7 +62,7 @@ impl Cluster {
             .query(&PeerQuery::Load {})
             .await
             .into_iter()
-            .map(|(member, load): (_, Option<Load>)| Node {
+            .map(|(member, load): (_, Option<NodeLoad>)| Node {
                 id: member.id.0,
                 address: match &load {
                     Some(load) => load.address.clone(),
@@ -88,7 +88,7 @@ impl Cluster {
         }
         let asked = self
             .peers
-            .query_selected::<Load>(&PeerQuery::Load {}, |member| member.id.0 == id)
+            .query_selected::<NodeLoad>(&PeerQuery::Load {}, |member| member.id.0 == id)
             .await;
         match asked.into_iter().next() {
             Some((_, Some(load))) => load.address,
@@ -145,9 +145,9 @@ impl Cluster {
         handed.map_err(|rejection| Error::Unavailable(rejection.to_string()))
     }
 
-    pub(in crate::service) fn local_load(&self) -> Load {
+    pub(in crate::service) fn local_load(&self) -> NodeLoad {
         let machine = engine::metrics::process::machine_load();
-        Load {
+        NodeLoad {
             address: self.node.address(),
             clients: self.clients.count(),
             load: machine.load,

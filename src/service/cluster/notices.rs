@@ -13,7 +13,7 @@ use domain::model::format_date_time;
 use engine::capacity::LimitUsage;
 use engine::clock::{self, Validity};
 use engine::cluster::{ClusterToken, Transport};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 use engine::tls::{ActiveCertificate, Tls};
 
 /// Interval at which the server checks for notices to log.
@@ -201,7 +201,7 @@ impl Notices {
                 peer.id
             ));
         }
-        if self.token.count() > 1 {
+        if self.token.secret_count() > 1 {
             add(
                 "this node also accepts the old cluster token, because RNACOS_CLUSTER_TOKEN lists more than one: \
                  once all nodes use the new token, set only that one and restart the node \
@@ -213,7 +213,7 @@ impl Notices {
     }
 
     /// Renders the metrics for limits and expiry times.
-    pub(in crate::service) fn render_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_metrics(&self, page: &mut MetricsWriter) {
         self.gauges.render_metrics(page);
         let in_use: Vec<(ActiveCertificate, String)> = self
             .tls
@@ -248,7 +248,7 @@ impl Notices {
                     ("subject", &one.certificate.subject),
                     ("place", place),
                 ];
-                page.add_number(family, &labels, time(validity) as f64 / 1_000.0);
+                page.add_float(family, &labels, time(validity) as f64 / 1_000.0);
             }
         }
         page.add_header(&names::CERTIFICATE_UNUSABLE);
@@ -267,7 +267,7 @@ impl Notices {
         ] {
             page.add_header(family);
             for token in &tokens {
-                page.add_number(
+                page.add_float(
                     family,
                     &[("name", &token.name)],
                     time(token.validity_period()) as f64 / 1_000.0,

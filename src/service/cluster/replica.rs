@@ -3,11 +3,11 @@
 use raft::{DiskSpaceLevel, Index, NodeId};
 
 use super::Cluster;
-use crate::service::base::readiness::staleness::{Observation, StalenessDetector};
+use crate::service::base::readiness::staleness::{PeerObservation, StalenessDetector};
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Tracks the replica state: holds the staleness detector and the last logged state.
 #[derive(Debug, Default)]
@@ -29,7 +29,7 @@ impl Cluster {
         }
         let (status, applied) = (self.log.consensus().status(), self.log.consensus().applied());
         let has_leader = status.raft.leader.is_some();
-        let seen = Observation {
+        let seen = PeerObservation {
             applied,
             has_leader,
             best_peer,
@@ -81,7 +81,7 @@ impl Cluster {
         }
     }
 
-    pub(in crate::service) fn render_replica_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_replica_metrics(&self, page: &mut MetricsWriter) {
         let present = self.readiness.state();
         for state in ReplicaState::ALL {
             page.add_integer(

@@ -31,7 +31,7 @@ const POINTS_PER_DAY: usize = 288;
     schemars(rename = "TrendPoint")
 )]
 #[serde(rename_all = "camelCase", default)]
-pub struct Point {
+pub struct LoadSample {
     /// End of the interval, as Unix time in milliseconds.
     pub at_ms: i64,
     /// HTTP requests per second.
@@ -69,8 +69,8 @@ pub struct Trends(Mutex<TrendSeries>);
 
 #[derive(Debug, Default)]
 struct TrendSeries {
-    hour: VecDeque<Point>,
-    day: VecDeque<Point>,
+    hour: VecDeque<LoadSample>,
+    day: VecDeque<LoadSample>,
     /// Number of 10-second samples since the last sample was added to the daily series.
     since: usize,
 }
@@ -81,25 +81,25 @@ impl Trends {
     }
 
     /// Load samples of the last day or hour, oldest first.
-    pub(in crate::service) fn points(&self, day: bool) -> Vec<Point> {
+    pub(in crate::service) fn points(&self, day: bool) -> Vec<LoadSample> {
         let kept = self.series();
         let points = if day { &kept.day } else { &kept.hour };
         points.iter().copied().collect()
     }
 
-    fn add(&self, point: Point) {
+    fn add(&self, point: LoadSample) {
         let mut kept = self.series();
         push_bounded(&mut kept.hour, point, POINTS_PER_HOUR);
         kept.since += 1;
         if kept.since == DOWNSAMPLE_FACTOR {
             kept.since = 0;
-            let last: Vec<Point> = kept.hour.iter().rev().take(DOWNSAMPLE_FACTOR).copied().collect();
+            let last: Vec<LoadSample> = kept.hour.iter().rev().take(DOWNSAMPLE_FACTOR).copied().collect();
             push_bounded(&mut kept.day, mean(&last), POINTS_PER_DAY);
         }
     }
 }
 
-fn push_bounded(points: &mut VecDeque<Point>, point: Point, max: usize) {
+fn push_bounded(points: &mut VecDeque<LoadSample>, point: LoadSample, max: usize) {
     if points.len() == max {
         points.pop_front();
     }
@@ -107,9 +107,9 @@ fn push_bounded(points: &mut VecDeque<Point>, point: Point, max: usize) {
 }
 
 /// Average of several load samples, newest first.
-fn mean(points: &[Point]) -> Point {
-    let of = |value: fn(&Point) -> f64| points.iter().map(value).sum::<f64>() / points.len().max(1) as f64;
-    Point {
+fn mean(points: &[LoadSample]) -> LoadSample {
+    let of = |value: fn(&LoadSample) -> f64| points.iter().map(value).sum::<f64>() / points.len().max(1) as f64;
+    LoadSample {
         at_ms: points.first().map_or(0, |point| point.at_ms),
         http: of(|point| point.http),
         grpc: of(|point| point.grpc),
@@ -129,7 +129,7 @@ pub struct NodeTrend {
     /// ID of the node.
     pub node: u64,
     /// Load samples, oldest first; `None` if the node did not respond.
-    pub points: Option<Vec<Point>>,
+    pub points: Option<Vec<LoadSample>>,
 }
 
 impl Cluster {
@@ -144,7 +144,7 @@ impl Cluster {
             let now = self.counter_totals();
             let seconds = SAMPLE_INTERVAL.as_secs_f64();
             let rate = |now: u64, before: u64| now.saturating_sub(before) as f64 / seconds;
-            self.trends.add(Point {
+            self.trends.add(LoadSample {
                 at_ms: clock::wall_ms(),
                 http: rate(now.http, before.http),
                 grpc: rate(now.grpc, before.grpc),
@@ -177,7 +177,7 @@ impl Cluster {
             node: here,
             points: Some(self.trends.points(day)),
         }];
-        let others = self.peers.query::<Vec<Point>>(&PeerQuery::Trends { day }).await;
+        let others = self.peers.query::<Vec<LoadSample>>(&PeerQuery::Trends { day }).await;
         all.extend(others.into_iter().map(|(member, points)| NodeTrend {
             node: member.id.0,
             points,
@@ -195,10 +195,10 @@ mod tests {
     fn hourly_series_keeps_samples_and_daily_series_keeps_averages() {
         let trends = Trends::default();
         for number in 0..(POINTS_PER_HOUR + DOWNSAMPLE_FACTOR) as i64 {
-            trends.add(Point {
+            trends.add(LoadSample {
                 at_ms: number,
                 http: number as f64,
-                ..Point::default()
+                ..LoadSample::default()
             });
         }
         let (hour, day) = (trends.points(false), trends.points(true));

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 
 use super::listen::{ConfigStateSource, ListenedConfig};
-use super::request::NewConfig;
+use super::request::PublishRequest;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{Bug, is_enabled};
@@ -15,7 +15,7 @@ const TRUNCATED_CONTENT_BYTES: usize = 150_000;
 /// Fault injection: alters a validated publish request ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
 /// [`Bug::ContentChanged`]).
 #[inline]
-pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
+pub(super) fn inject_publish_bug(new: &mut PublishRequest<'_>) {
     if is_enabled(Bug::CasIgnored) {
         new.cas_md5 = None;
     }

@@ -115,7 +115,7 @@ impl ConfigListenerReports {
         let formal = self.state.get(key).map(|entry| entry.md5);
         let grays = self.state.gray_versions(key);
         self.push.notify_again(key, |watcher, seen| {
-            let gray = watcher.with_client_properties(|client| grays.select(client).map(|gray| gray.md5));
+            let gray = watcher.with_client_properties(|client| grays.select_for_client(client).map(|gray| gray.md5));
             !seen.is_up_to_date(gray.or(formal))
         })
     }
@@ -166,7 +166,7 @@ impl ConfigListenerReports {
             .listening_clients(key)
             .into_iter()
             .map(|(watcher, seen)| {
-                let gray = watcher.with_client_properties(|client| grays.select(client).cloned());
+                let gray = watcher.with_client_properties(|client| grays.select_for_client(client).cloned());
                 let variant = gray.map(|gray| gray.name.to_string()).unwrap_or_default();
                 let wanted = newest.get(&variant).and_then(|md5| Md5::from_hex(md5));
                 ListeningClient {

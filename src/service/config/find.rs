@@ -36,12 +36,12 @@ pub struct ConfigSearchQuery {
     /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
     /// Order of the results.
-    pub order: Order,
+    pub order: SortOrder,
 }
 
 /// Order of search results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Order {
+pub enum SortOrder {
     /// Most recently changed first.
     #[default]
     Changed,
@@ -49,11 +49,11 @@ pub enum Order {
     Name,
 }
 
-impl Order {
+impl SortOrder {
     fn compare(self, one: &Entry, other: &Entry) -> Ordering {
         match self {
-            Order::Changed => (other.modified_ms, other.id).cmp(&(one.modified_ms, one.id)),
-            Order::Name => one.key.cmp(&other.key),
+            SortOrder::Changed => (other.modified_ms, other.id).cmp(&(one.modified_ms, one.id)),
+            SortOrder::Name => one.key.cmp(&other.key),
         }
     }
 }

@@ -133,7 +133,7 @@ impl Configs {
     ///
     /// # Cancel safety
     /// Dropping the future removes the client's watches.
-    pub async fn poll(
+    pub async fn long_poll(
         &self,
         listen: ListenRequest,
         hold: Option<Duration>,

@@ -84,7 +84,7 @@ impl ConfigListenerReports {
     }
 
     /// Returns the configs that an address listens to on this node, for [`PeerQuery::Listened`].
-    pub(in crate::service) fn handle_listened_query(&self, ip: &str) -> Vec<ListenedConfigReport> {
+    pub(in crate::service) fn handle_listened_configs_query(&self, ip: &str) -> Vec<ListenedConfigReport> {
         let mut bytes = 0;
         let all = self.local_listened_configs(ip).into_iter();
         all.take_while(|(key, _)| {

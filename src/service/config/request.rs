@@ -59,7 +59,7 @@ impl<'a> RawConfigName<'a> {
 
 /// A publish request as sent by a client.
 #[derive(Clone, Debug, Default)]
-pub struct NewConfig<'a> {
+pub struct PublishRequest<'a> {
     /// Namespace, group and Data ID of the config.
     pub name: RawConfigName<'a>,
     /// Content of the config.
@@ -97,13 +97,13 @@ pub struct NewConfig<'a> {
     pub is_copy: bool,
 }
 
-impl<'a> NewConfig<'a> {
+impl<'a> PublishRequest<'a> {
     /// Builds a publish request that sets exactly the given attributes.
     pub fn with_attributes(
         name: RawConfigName<'a>,
         content: Cow<'a, str>,
         attributes: &'a Attributes,
-    ) -> NewConfig<'a> {
+    ) -> PublishRequest<'a> {
         let Attributes {
             kind,
             app_name,
@@ -114,7 +114,7 @@ impl<'a> NewConfig<'a> {
             schema,
             encrypted_data_key,
         } = attributes;
-        NewConfig {
+        PublishRequest {
             name,
             content: Some(content),
             app_name: Some(app_name),
@@ -126,7 +126,7 @@ impl<'a> NewConfig<'a> {
             schema: schema.as_deref(),
             encrypted_data_key: Some(encrypted_data_key),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         }
     }
 

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::Configs;
-use super::{NewConfig, RawConfigName};
+use super::{PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Publication, Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
@@ -187,7 +187,7 @@ impl Configs {
             let Some(mut opened) = archive.take() else { break };
             // Contents are unpacked on a blocking thread.
             let read = tokio::task::spawn_blocking(move || {
-                let read: Vec<_> = places.map(|place| opened.config(place, bytes_max)).collect();
+                let read: Vec<_> = places.map(|place| opened.read_config(place, bytes_max)).collect();
                 (opened, read)
             });
             let (opened, read) = read.await.map_err(|error| Error::Internal(error.to_string()))?;
@@ -365,10 +365,10 @@ impl Configs {
             group: Some(&about.group),
             data_id: Some(&about.data_id),
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: only_new,
             source_user: Some(&target.source_user),
-            ..NewConfig::with_attributes(name, content.into(), &about.attributes)
+            ..PublishRequest::with_attributes(name, content.into(), &about.attributes)
         };
         let publication = match self.prepare_publish(new, &target.caller) {
             Ok(publication) => publication,

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Configs, NewConfig, RawConfigName};
+use super::{Configs, PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
 use crate::service::base::outcome::table_read_error;
 use crate::service::release::Release;
@@ -14,7 +14,7 @@ use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
 use domain::config::batch::{BatchStepError, StepPrecondition};
-use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, has_reason};
+use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
@@ -138,7 +138,7 @@ impl Configs {
             subjects.insert((key.namespace_id(), name.to_owned()));
         }
         subjects.pop_first().filter(|(namespace, name)| {
-            let entry = Resource::ai(namespace, Some(name));
+            let entry = Resource::for_ai_resource(namespace, Some(name));
             subjects.is_empty()
                 && self
                     .releases
@@ -185,7 +185,7 @@ impl Configs {
             let next = newer
                 .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
                 .last();
-            if !has_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
+            if !message_contains_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
                 newer.push(row);
                 return ControlFlow::Continue(());
             }
@@ -199,7 +199,7 @@ impl Configs {
                     )
                     .is_ok();
             let uses = if is_own { &mut times } else { &mut of_others };
-            uses.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
+            uses.insert(row.id.log_index(), (row.release, row.at_ms, row.user.to_string()));
             ControlFlow::Break(())
         });
         read.map_err(table_read_error)?;
@@ -230,7 +230,7 @@ impl Configs {
     ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
         let read = self.state.for_each_change(namespace, |row| {
-            if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
+            if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
             }
             let version = (row.key.clone(), row.version.gray_name().to_owned());
@@ -321,7 +321,7 @@ impl Configs {
         let content = String::from_utf8_lossy(&change.content);
         let mut publication = self.build_publication(
             key.clone(),
-            NewConfig::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
+            PublishRequest::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
             caller,
         );
         publication.publish.version = change.version.clone();

@@ -35,7 +35,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
-use self::withheld::WithheldConfig;
+use self::withheld::DeniedConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
@@ -46,8 +46,8 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
 use engine::push::{
-    ConfigPush, ConfigWatcher, ItemSelection, MarkedItems, Outbox, PushFailureAction, RenotifySchedule,
-    RunningPushes, Slot, TooManyWatches, Watch,
+    ConfigPush, ConfigWatcher, ItemSelection, DirtyItems, Outbox, PushFailureAction, RenotifySchedule,
+    InFlightPushes, Slot, TooManyWatches, ClientConfigWatches,
 };
 
 mod rust_sdk;
@@ -114,7 +114,7 @@ impl Drop for ListenGuard<'_> {
 
 #[derive(Debug)]
 struct ConfigWatchState {
-    watch: Watch,
+    watch: ClientConfigWatches,
     /// Index into `watched`, by config key. A B-tree is used because a hash table that has just doubled would
     /// use more memory than the rest of a listener's state.
     by_key: BTreeMap<ConfigKey, Slot>,
@@ -122,7 +122,7 @@ struct ConfigWatchState {
     watched: Vec<Option<WatchedConfig>>,
     /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
     /// until it has permission.
-    withheld: HashMap<ConfigKey, WithheldConfig>,
+    withheld: HashMap<ConfigKey, DeniedConfig>,
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
     read_point: Option<ReadPoint>,
@@ -287,7 +287,7 @@ impl ConfigWatch {
     /// Records that the client has received this version of a config.
     pub fn record_received(&self, key: &ConfigKey, md5: Md5) {
         if let Some(slot) = self.lock_state().by_key.get(key) {
-            self.watcher.set_received_version(*slot, Some(md5));
+            self.watcher.set_fetched_md5(*slot, Some(md5));
         }
     }
 
@@ -332,7 +332,7 @@ impl ConfigWatch {
         let mut inner = self.lock_state();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
-            None => self.unreported.as_ref()?.namespace_spelling(key)?,
+            None => self.unreported.as_ref()?.client_namespace_id(key)?,
         };
         Some(pusher.send_notification(ConfigNotification { key, namespace }))
     }
@@ -364,7 +364,7 @@ impl ConfigWatchState {
             Some(slot) => {
                 let said_before = self.watch.client_version(slot);
                 self.watch.set_client_version(slot, entry.seen);
-                self.watch.watcher().set_received_version(slot, None);
+                self.watch.watcher().set_fetched_md5(slot, None);
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
                     watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
@@ -427,7 +427,7 @@ impl ConfigWatchState {
             return;
         };
         self.watch.remove(slot);
-        self.watch.watcher().set_received_version(slot, None);
+        self.watch.watcher().set_fetched_md5(slot, None);
         if let Some(watched) = self.watched.get_mut(slot.0) {
             *watched = None;
         }
@@ -472,7 +472,7 @@ async fn listen(
     let asked = truth.moment();
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
-        register(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
+        register_watch_batch(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
         anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
         tokio::task::consume_budget().await;
     }
@@ -495,7 +495,7 @@ async fn listen(
 }
 
 /// Registers a batch of configs under one lock, so the batch must be small.
-fn register(
+fn register_watch_batch(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     entries: &mut [ListenedConfig],
@@ -537,7 +537,7 @@ async fn deliver_notifications(
     metrics: &metrics::ConfigPushMetrics,
     pushes: &metrics::PushOutcomeCounters,
 ) -> ClientUnresponsive {
-    let (mut outbox, mut in_flight) = (Outbox::default(), RunningPushes::default());
+    let (mut outbox, mut in_flight) = (Outbox::default(), InFlightPushes::default());
     let mut reminders = RenotifySchedule::default();
     let mut guesses = watch
         .unreported
@@ -586,14 +586,14 @@ async fn deliver_notifications(
             }
             () = tokio::time::sleep_until(reminds_at.unwrap_or_else(clock::now)), if reminds_at.is_some() => {
                 watch.wait_for_listen_requests().await;
-                pushes.retried.fetch_add(send_due_reminder(watch, &mut outbox, &mut reminders), Relaxed);
+                pushes.retried.fetch_add(resend_due_notification(watch, &mut outbox, &mut reminders), Relaxed);
             }
         }
     }
 }
 
 /// Resends a change notification that the client has not acted on, if one is due. Returns the number resent.
-fn send_due_reminder(
+fn resend_due_notification(
     watch: &ConfigWatch,
     outbox: &mut Outbox<ConfigKey>,
     reminders: &mut RenotifySchedule<ConfigKey>,
@@ -601,7 +601,7 @@ fn send_due_reminder(
     let now = clock::now();
     while let Some(key) = reminders.take_due(now) {
         if watch.is_refresh_pending(&key) {
-            outbox.mark_pending(key, now);
+            outbox.enqueue(key, now);
             reminders.throttle(now);
             return 1;
         }
@@ -630,7 +630,7 @@ async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch
 async fn enqueue_changes(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    due: MarkedItems<Slot>,
+    due: DirtyItems<Slot>,
     outbox: &mut Outbox<ConfigKey>,
     reminders: &mut RenotifySchedule<ConfigKey>,
 ) {
@@ -640,7 +640,7 @@ async fn enqueue_changes(
             for slot in slots {
                 if let Some(key) = inner.mark_notified(slot.0) {
                     reminders.cancel(&key);
-                    outbox.mark_pending(key, due.since);
+                    outbox.enqueue(key, due.since);
                 }
             }
         }
@@ -653,7 +653,7 @@ async fn enqueue_changes(
                     for slot in from..end.min(from + KEYS_PER_YIELD) {
                         if let Some(key) = inner.mark_if_possibly_stale(truth, slot) {
                             reminders.cancel(&key);
-                            outbox.mark_pending(key, due.since);
+                            outbox.enqueue(key, due.since);
                         }
                     }
                 }

@@ -1,7 +1,7 @@
 //! Syncs the attributes of read-only synced configs, such as the type that SDKs use to parse a config. Notifications
 //! and MD5s cover only the content, and the attributes cannot be corrected locally.
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::keys::config_name_parts;
 use super::worker::SyncWorker;
 use client::{Attributes, Client};
@@ -20,13 +20,13 @@ impl SyncWorker {
                 if listed.attributes.as_deref().is_some_and(is_equal) {
                     continue;
                 }
-                let Some(there) = client.config(config_name_parts(&key)).await? else {
+                let Some(there) = client.get_config(config_name_parts(&key)).await? else {
                     continue;
                 };
                 if Md5::of(there.content.as_bytes()) == here.md5 && !is_equal(&there.attributes) {
                     let published =
                         self.publish_local(&key, there.content, &there.attributes, Some(here.md5));
-                    if let Err(error) = isolate_failure(published.await)? {
+                    if let Err(error) = isolate_item_failure(published.await)? {
                         tracing::warn!(config = super::keys::config_path(&key), %error, "failed to sync config attributes");
                     }
                 }

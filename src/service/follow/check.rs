@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use tokio::time::sleep;
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::keys::{config_name_parts, config_path, service_path};
 use super::pool::RemoteClientPool;
 use super::remote_configs::is_synced;
@@ -16,7 +16,7 @@ use super::report::NAMES_MAX;
 use super::services::instance_endpoint;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
-use client::{Client, ConsumedConfig, Product};
+use client::{Client, SdkConfigRead, Product};
 use domain::follow::{DifferenceTracker, Registered, describe_difference};
 use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
@@ -61,7 +61,7 @@ struct CheckState {
 
 impl SyncWorker {
     /// Runs the periodic verification of the registry sync until the future is dropped.
-    pub(super) async fn run_checks(&self) {
+    pub(super) async fn run_consistency_checks(&self) {
         let (mut check, mut next, mut rounds) = (CheckState::default(), clock::now(), 0);
         loop {
             sleep(RECHECK_INTERVAL).await;
@@ -71,7 +71,7 @@ impl SyncWorker {
             }
             let is_whole = clock::now() >= next;
             let started = clock::now();
-            if let Err(error) = self.run_check(&mut check, is_whole).await {
+            if let Err(error) = self.run_consistency_check(&mut check, is_whole).await {
                 check.pool.handle_error(&error);
                 let failure = format!("consistency check failed: {error}");
                 self.lock_sync_state()
@@ -93,7 +93,7 @@ impl SyncWorker {
         let lines: Vec<String> = lasting
             .map(|(about, reason)| format!("{about}: {reason}"))
             .collect();
-        let mut report = self.report();
+        let mut report = self.lock_report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
             tracing::warn!("clients of the remote registry receive different data than clients of this cluster: {new}");
         }
@@ -101,7 +101,7 @@ impl SyncWorker {
         report.differences = lines;
     }
 
-    async fn run_check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
+    async fn run_consistency_check(&self, check: &mut CheckState, is_whole: bool) -> Result<()> {
         let mut all: BTreeSet<CheckTarget> = check.differences.keys_to_recheck().cloned().collect();
         let client = check.pool.connect(&self.task).await?;
         if is_whole {
@@ -188,7 +188,7 @@ impl SyncWorker {
     ) -> Result<Vec<Result<Option<String>>>> {
         let mut found = Vec::with_capacity(some.len());
         for one in some {
-            found.push(isolate_failure(match one {
+            found.push(isolate_item_failure(match one {
                 CheckTarget::Service(service) => self.check_service(client, product, service).await,
                 CheckTarget::Config(key) => self.check_config(client, key).await,
             })?);
@@ -204,14 +204,14 @@ impl SyncWorker {
     ) -> Result<Option<String>> {
         let id = service.namespace_id();
         let key = (id.as_public_str(), service.group(), service.name());
-        let theirs = client.consume_service(key, product).await?.into_iter();
+        let theirs = client.get_instances_as_sdk(key, product).await?.into_iter();
         let mut theirs: Vec<_> = theirs
             .map(|one| (instance_endpoint(&one), self.parse_remote_instance(one).0))
             .collect();
         let ours = self
             .services
             .registry
-            .view(service, &Filter::default())?
+            .consumer_view(service, &Filter::default())?
             .hosts
             .into_iter();
         let ours = ours.map(|(endpoint, seen)| {
@@ -250,12 +250,12 @@ impl SyncWorker {
     }
 
     async fn check_config(&self, client: &mut Client, key: &ConfigKey) -> Result<Option<String>> {
-        let theirs = client.consume_config(config_name_parts(key)).await?;
+        let theirs = client.get_config_as_sdk(config_name_parts(key)).await?;
         let ours = self.services.configs.state.get(key).map(|entry| entry.md5);
         let reason = match (theirs, ours) {
-            (ConsumedConfig::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
-            (ConsumedConfig::Content(_), None) => "only the remote registry serves this config",
-            (ConsumedConfig::Missing, Some(_)) if !self.task.is_read_only => "only this cluster serves this config",
+            (SdkConfigRead::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
+            (SdkConfigRead::Content(_), None) => "only the remote registry serves this config",
+            (SdkConfigRead::Missing, Some(_)) if !self.task.is_read_only => "only this cluster serves this config",
             _ => return Ok(None),
         };
         Ok(Some(reason.to_owned()))

@@ -12,7 +12,7 @@ use client::{Attributes, Client, Condition, NewConfig};
 
 /// ID of the cluster that has claimed the remote registry for syncing, if any.
 pub(super) async fn claiming_cluster(client: &mut Client) -> Result<Option<String>> {
-    let marker = client.config(MARKER_CONFIG).await?;
+    let marker = client.get_config(MARKER_CONFIG).await?;
     let first = marker.and_then(|marker| marker.content.lines().next().map(|id| id.trim().to_owned()));
     Ok(first.filter(|id| !id.is_empty()))
 }
@@ -49,10 +49,10 @@ impl SyncWorker {
     ///
     /// # Errors
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
-    pub(super) async fn verify_claim(&self, client: &mut Client) -> Result<()> {
+    pub(super) async fn verify_sync_ownership(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
-            let id = site::check_source_site(client, &self.task, self.cluster_id()).await?;
-            return self.verify_site(id).await;
+            let id = site::check_source_cluster(client, &self.task, self.cluster_id()).await?;
+            return self.verify_remote_cluster_id(id).await;
         }
         match claiming_cluster(client).await? {
             Some(id) if id == self.cluster_id() => Ok(()),
@@ -61,7 +61,7 @@ impl SyncWorker {
             Some(other) => {
                 let reason =
                     format!("cluster {other} has taken over the registry sync, so this cluster has paused it");
-                self.report().displaced_by = other;
+                self.lock_report().displaced_by = other;
                 self.pause(reason).await
             }
         }
@@ -69,10 +69,10 @@ impl SyncWorker {
 
     /// Verifies the cluster ID of the remote site. A site gets a new ID when it is restored from a backup,
     /// and this cluster may then have the only copy of newer data.
-    async fn verify_site(&self, id: String) -> Result<()> {
-        let kept = self.report().kept.clone();
+    async fn verify_remote_cluster_id(&self, id: String) -> Result<()> {
+        let kept = self.lock_report().kept.clone();
         if kept.site == id {
-            self.report().kept.restored = None;
+            self.lock_report().kept.restored = None;
             return Ok(());
         }
         let confirmed = self.task.confirmed;
@@ -83,10 +83,10 @@ impl SyncWorker {
             let mut report = self.current_report();
             (report.kept.site, report.kept.restored) = (id, None);
             self.store_report(&report).await?;
-            self.report().kept = report.kept;
+            self.lock_report().kept = report.kept;
             return Ok(());
         }
-        self.report().kept.restored = Some(RestoredSite { site: id, confirmed });
+        self.lock_report().kept.restored = Some(RestoredSite { site: id, confirmed });
         let reason = "the remote cluster is not the one that was synced before, so sync is paused";
         self.pause(reason.to_owned()).await
     }
@@ -96,7 +96,7 @@ impl SyncWorker {
         let reporting = self.reporting.lock().await;
         self.store_report(&self.current_report()).await?;
         drop(reporting);
-        tracing::warn!(url = %self.task.public_url(), "paused sync with the remote registry: {reason}");
+        tracing::warn!(url = %self.task.redacted_url(), "paused sync with the remote registry: {reason}");
         self.services
             .follow
             .set_phase(SyncPhase::Paused, &Caller::registry_sync())

@@ -7,7 +7,7 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
 use super::keys::config_name_parts;
-use super::pending::{LocalChanges, PendingNames};
+use super::pending::{LocalChanges, ChangedKeySet};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
 use super::relisting::RelistDelays;
@@ -15,11 +15,11 @@ use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::sync_state::Md5Pair;
-use super::watch::RemoteWatch;
+use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
 use super::{Side, SyncKey, SyncRecord};
 use client::{Client, is_cipher_data_id};
-use domain::follow::{BaseMd5s, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
+use domain::follow::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// Maximum number of new remote configs that are looked up individually instead of by a full listing.
@@ -30,7 +30,7 @@ pub(super) type ConfigSyncStep = (ConfigKey, SyncStep, Md5Pair);
 
 /// Last-synced config MD5s to store or delete, each with the MD5 of any content that was overwritten in a
 /// conflict.
-pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(BaseMd5s, Option<Md5>)>)>;
+pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(LastSyncedMd5Pair, Option<Md5>)>)>;
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
@@ -42,7 +42,7 @@ impl SyncedKind for RemoteConfigs {
     /// Never fall back to a full listing: changed configs must be read for copying anyway.
     const CHANGED_MAX: usize = usize::MAX;
 
-    fn local_changes(changes: &LocalChanges) -> &PendingNames<ConfigKey> {
+    fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ConfigKey> {
         &changes.configs
     }
 
@@ -68,7 +68,7 @@ impl SyncedKind for RemoteConfigs {
         Ok(theirs)
     }
 
-    fn watch_all(&self, watch: &RemoteWatch<ConfigKey>) {
+    fn watch_all(&self, watch: &RemoteChangeWatcher<ConfigKey>) {
         watch.request_watches(self.configs().map(|(key, md5)| (key.clone(), Some(md5))));
     }
 
@@ -92,7 +92,7 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let is_removing = tools.worker.report().config_removals.waiting > 0;
+        let is_removing = tools.worker.lock_report().config_removals.waiting > 0;
         Ok(PollResult {
             changed,
             due: tools.worker.lock_sync_state().failed_configs().collect(),
@@ -134,7 +134,7 @@ impl RemoteConfigs {
     /// Records the remote state of configs that were read or written, and subscribes to their changes.
     fn update(
         &mut self,
-        watch: &RemoteWatch<ConfigKey>,
+        watch: &RemoteChangeWatcher<ConfigKey>,
         known: impl Iterator<Item = (ConfigKey, Option<Option<Md5>>)>,
     ) {
         for (key, found) in known {
@@ -149,7 +149,7 @@ impl RemoteConfigs {
 
 /// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
-    let config = client.config(config_name_parts(key)).await?;
+    let config = client.get_config(config_name_parts(key)).await?;
     Ok(config.map(|config| Md5::from_hex(&config.md5)))
 }
 
@@ -165,7 +165,7 @@ impl SyncWorker {
     /// Updates the progress report with the number of configs that are equal in both registries.
     pub(super) fn report_equal_config_count(&self) {
         let equal = self.lock_sync_state().equal_config_count();
-        self.report().configs = equal;
+        self.lock_report().configs = equal;
     }
 
     /// Names of all configs that either registry has, or that have a last-synced record.
@@ -252,7 +252,7 @@ impl SyncWorker {
                 (key, SyncStep::RemoveFrom(side), pair)
             }));
         }
-        self.report().config_removals = removing;
+        self.lock_report().config_removals = removing;
         (notes, work)
     }
 

@@ -4,18 +4,18 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::configs::{ConfigSyncRecordChanges, ConfigSyncStep};
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::keys::config_name_parts;
 use super::progress::SyncLoopKind;
 use super::sync_state::Md5Pair;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
-use crate::service::config::{NewConfig, NewGrayVersion, RawConfigName};
+use crate::service::config::{PublishRequest, NewGrayVersion, RawConfigName};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;
 use domain::follow::Side;
 use domain::follow::{
-    BaseMd5s, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict,
+    LastSyncedMd5Pair, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict,
     merge_application_lists,
 };
 use domain::model::{ConfigKey, Md5};
@@ -32,7 +32,7 @@ enum CopyOutcome {
     Deferred,
     /// The config is now equal in both registries. Includes the MD5 of any content that was overwritten in a
     /// conflict.
-    Equal(BaseMd5s, Option<Md5>),
+    Equal(LastSyncedMd5Pair, Option<Md5>),
     /// The config was deleted.
     Deleted,
 }
@@ -49,7 +49,7 @@ impl SyncWorker {
         for part in work.chunks(SYNC_RECORD_BATCH_SIZE) {
             let mut notes: ConfigSyncRecordChanges = Vec::new();
             for (key, step, pair) in part {
-                let done = isolate_failure(self.copy_config(client, key, *step, *pair).await)?;
+                let done = isolate_item_failure(self.copy_config(client, key, *step, *pair).await)?;
                 self.record_progress(SyncLoopKind::Configs);
                 match done {
                     Ok(CopyOutcome::Deferred) => {}
@@ -87,12 +87,12 @@ impl SyncWorker {
         }
         if let (SyncStep::ResolveConflict(_), Some(local)) = (step, pair.1)
             && client::is_cipher_data_id(key.data_id())
-            && let Some(there) = client.config(config_name_parts(key)).await?
+            && let Some(there) = client.get_config(config_name_parts(key)).await?
             && there.has_md5(&local.to_string())
         {
             // One registry has the content encrypted, and the other has the same content in plain text.
             let remote = Md5::from_hex(&there.md5).unwrap_or(local);
-            return Ok(CopyOutcome::Equal(BaseMd5s { remote, local }, None));
+            return Ok(CopyOutcome::Equal(LastSyncedMd5Pair { remote, local }, None));
         }
         // If a change wins over a deletion, record the MD5 of the deleted content as overwritten in the
         // conflict.
@@ -116,7 +116,7 @@ impl SyncWorker {
                 }
                 // Query the config directly: a paginated list can miss it while other configs are being
                 // deleted.
-                let there = client.config(config_name_parts(key)).await?;
+                let there = client.get_config(config_name_parts(key)).await?;
                 if there.is_some() {
                     return Ok(CopyOutcome::Deferred);
                 }
@@ -129,7 +129,7 @@ impl SyncWorker {
                 Ok(CopyOutcome::Deleted)
             }
             SyncStep::RemoveFrom(Side::Remote) => {
-                let there = client.config(config_name_parts(key)).await?;
+                let there = client.get_config(config_name_parts(key)).await?;
                 if there.is_some_and(|there| Md5::from_hex(&there.md5) != pair.0) {
                     return Ok(CopyOutcome::Deferred);
                 }
@@ -161,7 +161,7 @@ impl SyncWorker {
             return Ok(CopyOutcome::Deferred);
         }
         let remote = Md5::from_hex(&there.md5).unwrap_or(md5);
-        Ok(CopyOutcome::Equal(BaseMd5s { remote, local: md5 }, lost))
+        Ok(CopyOutcome::Equal(LastSyncedMd5Pair { remote, local: md5 }, lost))
     }
 
     /// Reads a remote config in the form in which it may be stored locally. Content that Nacos has decrypted is read
@@ -172,13 +172,13 @@ impl SyncWorker {
         key: &ConfigKey,
         ours: Option<Md5>,
     ) -> Result<Option<Config>> {
-        let Some(there) = client.config(config_name_parts(key)).await? else {
+        let Some(there) = client.get_config(config_name_parts(key)).await? else {
             return Ok(None);
         };
         if self.task.decrypts || ours == Some(Md5::of(there.content.as_bytes())) {
             return Ok(Some(there));
         }
-        Ok(Some(client.with_ciphertext(config_name_parts(key), there).await?))
+        Ok(Some(client.fetch_stored_form(config_name_parts(key), there).await?))
     }
 
     /// Publishes a config locally if it is unchanged since the two registries were compared. Returns whether
@@ -193,11 +193,11 @@ impl SyncWorker {
         let attributes = attributes.to_stored_attributes(key.data_id());
         // No content has the MD5 `0`, so the config must not exist.
         let expected = before.map_or_else(|| "0".to_owned(), |md5| md5.to_string());
-        let message = format!("{COPIED_REASON_PREFIX}{}", self.task.public_url());
-        let new = NewConfig {
+        let message = format!("{COPIED_REASON_PREFIX}{}", self.task.redacted_url());
+        let new = PublishRequest {
             cas_md5: Some(&expected),
             message: Some(&message),
-            ..NewConfig::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
+            ..PublishRequest::with_attributes(RawConfigName::from_key(key), Cow::Owned(content), &attributes)
         };
         let configs = &self.services.configs;
         let publication = configs.prepare_publish(new, &Caller::registry_sync())?;
@@ -232,7 +232,7 @@ impl SyncWorker {
         }
         let md5 = entry.md5;
         Ok(CopyOutcome::Equal(
-            BaseMd5s {
+            LastSyncedMd5Pair {
                 remote: md5,
                 local: md5,
             },
@@ -247,7 +247,7 @@ impl SyncWorker {
         key: &ConfigKey,
         pair: Md5Pair,
     ) -> Result<CopyOutcome> {
-        let there = client.config(config_name_parts(key)).await?;
+        let there = client.get_config(config_name_parts(key)).await?;
         let here = self.services.configs.state.get(key);
         let (Some(there), Some(here)) = (there, here) else {
             return Ok(CopyOutcome::Deferred);
@@ -268,7 +268,7 @@ impl SyncWorker {
         }
         let md5 = Md5::of(both.as_bytes());
         Ok(CopyOutcome::Equal(
-            BaseMd5s {
+            LastSyncedMd5Pair {
                 remote: md5,
                 local: md5,
             },
@@ -283,8 +283,8 @@ impl SyncWorker {
             return Ok(());
         };
         let attributes = there.attributes.to_stored_attributes(key.data_id());
-        let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.public_url());
-        let new = NewConfig {
+        let message = format!("{CONFLICT_REASON_PREFIX}{}", self.task.redacted_url());
+        let new = PublishRequest {
             message: Some(&message),
             gray: Some(NewGrayVersion {
                 name: OVERWRITTEN_GRAY_NAME,
@@ -293,7 +293,7 @@ impl SyncWorker {
                 expression: "nobody",
                 priority: 0,
             }),
-            ..NewConfig::with_attributes(
+            ..PublishRequest::with_attributes(
                 RawConfigName::from_key(key),
                 Cow::Owned(there.content),
                 &attributes,

@@ -22,7 +22,7 @@ use super::worker::SyncWorker;
 use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
 use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
-use domain::follow::{BaseMd5s, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
+use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
@@ -129,7 +129,7 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
         let created = client.namespaces().await?;
-        let uncreated = client.implicit_namespaces(&created).await?.ids;
+        let uncreated = client.find_implicit_namespaces(&created).await?.ids;
         let ids = created.into_iter().map(|one| one.id).chain(uncreated);
         namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
     }
@@ -191,7 +191,7 @@ async fn add_registered_clients(
             Some(is_ephemeral) => is_ephemeral,
             // Nacos 1 and 2 do not list whether an instance is ephemeral.
             None => client
-                .is_ephemeral(id.as_public_str(), one)
+                .probe_service_ephemeral(id.as_public_str(), one)
                 .await?
                 .unwrap_or(true),
         };
@@ -236,12 +236,12 @@ impl SyncWorker {
             self.record_failure(SyncLoopKind::Finish, &error);
             sleep(error.backoff()).await;
         }
-        tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
+        tracing::info!(url = %self.task.redacted_url(), "finished sync with the remote registry");
     }
 
     async fn try_finish_sync(self: &Arc<Self>) -> Result<()> {
         if !self.task.is_read_only
-            && let Err(error) = self.remove_remote_copies().await
+            && let Err(error) = self.remove_remote_mirrored_instances().await
         {
             if self.task.phase != SyncPhase::Dropping {
                 return Err(error);
@@ -251,8 +251,8 @@ impl SyncWorker {
         self.remove_synced_instances(&self.list_local_services()).await?;
         let follow = &self.services.follow;
         let mut notes = follow.stored_sync_records().await?;
-        notes.retain(|about, note| self.task.uses_record(about, *note));
-        if follow.supports_sync_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
+        notes.retain(|about, note| self.task.owns_sync_record(about, *note));
+        if follow.supports_last_synced_state() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
             Box::pin(self.add_missing_sync_records(&mut notes)).await?;
         }
         follow.store_sync_records(self.final_sync_records(notes)).await?;
@@ -280,11 +280,11 @@ impl SyncWorker {
             {
                 notes.insert(
                     SyncKey::Config(key.clone()),
-                    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5), None),
+                    SyncRecord::for_current_task(LastSyncedMd5Pair::with_same_md5(md5), None),
                 );
             }
         }
-        let theirs = RemoteServices::list(&mut tools.for_other_kind()).await?.services;
+        let theirs = RemoteServices::list(&mut tools.for_other_resource_kind()).await?.services;
         for (service, here) in self.read_local_services(theirs.keys()) {
             let there = theirs
                 .get(&service)
@@ -297,7 +297,7 @@ impl SyncWorker {
                     .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
                 {
                     let agreed =
-                        BaseMd5s::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                        LastSyncedMd5Pair::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
                     notes.insert(
                         SyncKey::Persistent(service.clone(), at.clone()),
                         SyncRecord::for_current_task(agreed, None),
@@ -312,32 +312,32 @@ impl SyncWorker {
     /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything
     /// that is newer locally.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        if self.task.is_read_only || !self.services.follow.supports_sync_base() {
+        if self.task.is_read_only || !self.services.follow.supports_last_synced_state() {
             return notes.into_keys().map(|about| (about, None)).collect();
         }
-        let shared = self.report().kept.namespaces.clone();
+        let shared = self.lock_report().kept.namespaces.clone();
         let namespaces = shared.iter().map(|id| {
             (
                 SyncKey::Namespace(NamespaceId::new(id)),
-                Some(BaseMd5s::NAMESPACE_EXISTS),
+                Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
             )
         });
         let others = notes.into_iter().map(|(about, note)| match about {
             SyncKey::Copy(..) => (about, None),
-            _ => (about, note.base_md5s()),
+            _ => (about, note.last_synced_md5s()),
         });
         let registry = self.task.registry_id();
-        let base = |(about, agreed): (_, Option<BaseMd5s>)| {
+        let base = |(about, agreed): (_, Option<LastSyncedMd5Pair>)| {
             (
                 about,
-                agreed.map(|agreed| SyncRecord::from_sync_base(agreed, registry)),
+                agreed.map(|agreed| SyncRecord::from_last_synced_entry(agreed, registry)),
             )
         };
         others.chain(namespaces).map(base).collect()
     }
 
     /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
-    async fn remove_remote_copies(&self) -> Result<()> {
+    async fn remove_remote_mirrored_instances(&self) -> Result<()> {
         let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
         let services: BTreeSet<ServiceKey> = self
@@ -357,7 +357,7 @@ impl SyncWorker {
                 .get(&service)
                 .cloned()
                 .unwrap_or_default();
-            let mut plan = known.compare(ServiceSyncSnapshot {
+            let mut plan = known.plan_sync(ServiceSyncSnapshot {
                 now_ms: self.now_ms(),
                 remote: &there.unwrap_or_default(),
                 local: &LocalInstances::default(),

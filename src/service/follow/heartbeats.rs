@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep_until;
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::services::to_full_instance;
@@ -42,10 +42,10 @@ impl SyncWorker {
 
     async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
         // Let the mirrored instances expire once another cluster has taken over the registry sync.
-        let is_displaced = !self.report().displaced_by.is_empty();
+        let is_displaced = !self.lock_report().displaced_by.is_empty();
         let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
-            self.progress().clear_error(SyncLoopKind::Heartbeats);
+            self.lock_progress().clear_error(SyncLoopKind::Heartbeats);
             return Ok(());
         };
         pool.connect(&self.task).await?;
@@ -73,7 +73,7 @@ impl SyncWorker {
     ) -> Result<()> {
         for (service, endpoint) in copies {
             if let Err(error) =
-                isolate_failure(self.send_heartbeat(client, product, service, endpoint).await)?
+                isolate_item_failure(self.send_heartbeat(client, product, service, endpoint).await)?
             {
                 let failure = format!("{endpoint}: {error}");
                 self.lock_sync_state().set_service_failure(service, Some(failure));
@@ -95,7 +95,7 @@ impl SyncWorker {
             let copy = memory
                 .services
                 .get(service)
-                .and_then(|it| it.remote_copy(endpoint));
+                .and_then(|it| it.mirrored_instance(endpoint));
             // The mirrored instance may have been removed since this round began.
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()

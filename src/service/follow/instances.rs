@@ -8,12 +8,12 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
 use super::instance_counts::ServiceInstanceCounts;
-use super::pending::{LocalChanges, PendingNames};
+use super::pending::{LocalChanges, ChangedKeySet};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
 use super::relisting::RelistDelays;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
-use super::watch::RemoteWatch;
+use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
 use client::Product;
 use domain::follow::{RemoteService, ServiceSyncSnapshot, SyncPlan, SyncRules};
@@ -46,7 +46,7 @@ impl SyncedKind for RemoteServices {
     };
     const CHANGED_MAX: usize = 1_000;
 
-    fn local_changes(changes: &LocalChanges) -> &PendingNames<ServiceKey> {
+    fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ServiceKey> {
         &changes.services
     }
 
@@ -72,7 +72,7 @@ impl SyncedKind for RemoteServices {
         Ok(theirs)
     }
 
-    fn watch_all(&self, watch: &RemoteWatch<ServiceKey>) {
+    fn watch_all(&self, watch: &RemoteChangeWatcher<ServiceKey>) {
         watch.request_watches(self.services.keys().map(|service| (service.clone(), None)));
     }
 
@@ -110,7 +110,7 @@ impl SyncedKind for RemoteServices {
             memory
                 .services
                 .get(*name)
-                .is_some_and(|it| it.awaits_confirmation(now_ms))
+                .is_some_and(|it| it.has_recent_unconfirmed_write(now_ms))
         };
         // Poll only the services for which a remote confirmation is pending; change notifications cover the
         // others.
@@ -181,7 +181,7 @@ impl SyncedKind for RemoteServices {
                 ours
             }
         };
-        let plans = self.plan_services(tools, &ours);
+        let plans = self.plan_service_sync(tools, &ours);
         // Remote writes are read back immediately, before a remote operator can change them unnoticed.
         for (name, _) in plans.iter().filter(|(_, plan)| !plan.writes.is_empty()) {
             self.services.entry(name.clone()).or_default();
@@ -191,7 +191,7 @@ impl SyncedKind for RemoteServices {
         let removing = follower
             .execute_plans(&mut tools.pool, plans, &ours, total, confirmed)
             .await?;
-        let mut report = follower.report();
+        let mut report = follower.lock_report();
         report.copies_here = total.synced;
         report.registered_here = total.local;
         report.registered_there = total.remote;
@@ -203,7 +203,7 @@ impl SyncedKind for RemoteServices {
 impl RemoteServices {
     /// Compares these services between the two registries. Returns a sync plan for each service that needs
     /// changes.
-    fn plan_services(
+    fn plan_service_sync(
         &mut self,
         tools: &SyncContext<ServiceKey>,
         ours: &BTreeMap<ServiceKey, LocalInstances>,
@@ -215,7 +215,7 @@ impl RemoteServices {
         for (name, local) in ours {
             let remote = self.services.get(name).unwrap_or(&nothing);
             let known = memory.services.entry(name.clone()).or_default();
-            let plan = known.compare(ServiceSyncSnapshot {
+            let plan = known.plan_sync(ServiceSyncSnapshot {
                 now_ms,
                 remote,
                 local,
@@ -239,7 +239,7 @@ impl RemoteServices {
                 memory.set_service_failure(name, plan.skip_reason.map(str::to_owned));
             }
             self.instance_counts.recount_service(name, local, &plan);
-            if !plan.is_idle() {
+            if !plan.has_no_actions() {
                 plans.push((name.clone(), plan));
             }
         }

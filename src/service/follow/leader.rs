@@ -42,7 +42,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
             leads_since = None;
             if now >= read + METRICS_READ_INTERVAL {
                 read = now;
-                drop(read_task(&parts).await);
+                drop(read_sync_task(&parts).await);
             }
             continue;
         }
@@ -50,7 +50,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         if now < since + HANDOVER_WAIT {
             continue;
         }
-        let Some((task, report)) = read_task(&parts).await else {
+        let Some((task, report)) = read_sync_task(&parts).await else {
             confirmed = None;
             sleep(IDLE_POLL_INTERVAL).await;
             continue;
@@ -64,7 +64,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         if follower.task.phase == SyncPhase::Running {
             confirmed = Some(follower.task.confirmed);
         }
-        tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
+        tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
         // Boxed, because the compiler cannot prove that such a large future is `Send`.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).run_sync_loops());
         tokio::select! {
@@ -84,7 +84,7 @@ fn is_leader(parts: &SyncDependencies) -> bool {
 
 /// The registry sync task and its latest progress report; `None` if there is none or it cannot be read at the
 /// moment.
-async fn read_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
+async fn read_sync_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
     let follow = Arc::clone(&parts.follow);
     let read = parts
         .follow
@@ -110,7 +110,7 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 impl SyncWorker {
     /// Completes when the registry sync task has changed.
     async fn wait_for_task_change(&self) {
-        while read_task(&self.services)
+        while read_sync_task(&self.services)
             .await
             .is_none_or(|(task, _)| task == self.task)
         {
@@ -134,8 +134,8 @@ impl SyncWorker {
                     self.confirmed.instances,
                 ));
                 let (checking, seldom) = (Arc::clone(&self), Arc::clone(&self));
-                tasks.spawn(async move { checking.run_checks().await });
-                tasks.spawn(async move { seldom.run_slow_sync().await });
+                tasks.spawn(async move { checking.run_consistency_checks().await });
+                tasks.spawn(async move { seldom.run_periodic_sync().await });
                 tokio::select! {
                     Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),
                     () = Box::pin(self.run_heartbeats()) => {}

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{Result, SyncError, isolate_failure};
+use super::error::{Result, SyncError, isolate_item_failure};
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
@@ -25,7 +25,7 @@ impl SyncWorker {
         let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
         ours.retain(|id, _| is_wanted(id));
         let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
-        let before = self.report().kept.namespaces.clone();
+        let before = self.lock_report().kept.namespaces.clone();
         let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
         for id in &created {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
@@ -35,7 +35,7 @@ impl SyncWorker {
                 (None, Some(_)) if was_on_both => deleted("the namespace was deleted in the remote registry, but kept locally"),
                 (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
-                    let made = client.add_namespace(id.as_str(), &here.name, &here.description);
+                    let made = client.create_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(SyncError::from)
                 }
                 _ => Ok(()),
@@ -44,12 +44,12 @@ impl SyncWorker {
                 on_both.insert(id.as_str().to_owned());
             }
             failures.extend(
-                isolate_failure(done)?
+                isolate_item_failure(done)?
                     .err()
                     .map(|error| format!("namespace {id}: {error}")),
             );
         }
-        self.report().kept.namespaces = on_both;
+        self.lock_report().kept.namespaces = on_both;
         if self.task.is_read_only {
             let named = self.task.namespaces.iter();
             let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
@@ -129,7 +129,7 @@ impl SyncWorker {
             return Ok(());
         }
         let created = client.namespaces().await?;
-        let found = client.implicit_namespaces(&created).await?;
+        let found = client.find_implicit_namespaces(&created).await?;
         let mut memory = self.lock_sync_state();
         memory
             .namespaces

@@ -20,8 +20,8 @@ const PENDING_MAX: usize = 20_000;
 #[derive(Debug, Default)]
 pub struct LocalChanges {
     is_recording: AtomicBool,
-    pub(super) configs: PendingNames<ConfigKey>,
-    pub(super) services: PendingNames<ServiceKey>,
+    pub(super) configs: ChangedKeySet<ConfigKey>,
+    pub(super) services: ChangedKeySet<ServiceKey>,
 }
 
 /// Guard that enables recording of local changes for registry sync until it is dropped.
@@ -73,16 +73,16 @@ impl Drop for RecordingGuard<'_> {
 
 /// Config or service names that have changed in one registry and have not been synced yet.
 #[derive(Debug)]
-pub(super) struct PendingNames<K> {
+pub(super) struct ChangedKeySet<K> {
     names: Mutex<HashSet<K>>,
     /// Set when changes may have been missed: a notification connection has closed, or the set overflowed.
     is_incomplete: AtomicBool,
     wake: Notify,
 }
 
-impl<K> Default for PendingNames<K> {
-    fn default() -> PendingNames<K> {
-        PendingNames {
+impl<K> Default for ChangedKeySet<K> {
+    fn default() -> ChangedKeySet<K> {
+        ChangedKeySet {
             names: Mutex::default(),
             is_incomplete: AtomicBool::new(false),
             wake: Notify::new(),
@@ -90,7 +90,7 @@ impl<K> Default for PendingNames<K> {
     }
 }
 
-impl<K: Eq + Hash> PendingNames<K> {
+impl<K: Eq + Hash> ChangedKeySet<K> {
     fn lock_names(&self) -> MutexGuard<'_, HashSet<K>> {
         self.names.lock().unwrap_or_else(PoisonError::into_inner)
     }

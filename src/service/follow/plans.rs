@@ -4,12 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::future::try_join_all;
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::instance_counts::InstanceCounts;
 use super::pool::{RemoteClientPool, WORKERS};
 use super::progress::SyncLoopKind;
 use super::report::PendingRemovals;
-use super::services::{SYNC_MARKER_METADATA_KEY, set_removed_marker, to_full_instance};
+use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
 use super::worker::SyncWorker;
 use super::{Side, SyncEdit, SyncKey, SyncRecord};
 use crate::service::base::caller::Caller;
@@ -43,7 +43,7 @@ impl SyncWorker {
             notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
         }
         self.store_instance_sync_records(notes).await?;
-        let removing = self.filter_removals(&mut plans, total, confirmed);
+        let removing = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
         let mut copies = Vec::new();
         for (service, plan) in &mut plans {
             match self.apply_local_changes(service, plan, &compared[service]).await {
@@ -67,7 +67,7 @@ impl SyncWorker {
     }
 
     /// Removes from the sync plans all instance deletions that are not confirmed yet.
-    fn filter_removals(
+    fn drop_unconfirmed_removals(
         &self,
         plans: &mut [(ServiceKey, SyncPlan)],
         total: InstanceCounts,
@@ -128,12 +128,12 @@ impl SyncWorker {
         let is_outdated = |at: &Endpoint| {
             let current = registry
                 .discovery
-                .with_registry(|registry, _| registry.effective_persistent(service, at));
-            current != compared.effective_persistent(at)
+                .with_registry(|registry, _| registry.effective_persistent_instance(service, at));
+            current != compared.effective_persistent_instance(at)
         };
         let (mut health, mut outdated) = (Vec::new(), BTreeSet::new());
         for (at, stored) in &plan.stored {
-            if compared.effective_persistent(at).as_ref() == Some(&stored.instance) {
+            if compared.effective_persistent_instance(at).as_ref() == Some(&stored.instance) {
                 health.push((service.clone(), at.clone(), stored.healthy));
             } else if is_outdated(at) {
                 outdated.insert(at);
@@ -207,7 +207,7 @@ impl SyncWorker {
                 {
                     state.record_write_sent(now_ms, &write.endpoint);
                 }
-                if let Err(error) = isolate_failure(result)? {
+                if let Err(error) = isolate_item_failure(result)? {
                     staying
                         .extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
                     failure = Some(format!("{}: {error}", write.endpoint));
@@ -215,7 +215,7 @@ impl SyncWorker {
             }
             for (side, at, _) in &plan.removed {
                 if *side == Side::Remote {
-                    failure = isolate_failure(self.deregister_remote(client, service, at).await)?
+                    failure = isolate_item_failure(self.deregister_remote(client, service, at).await)?
                         .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
                 }
             }
@@ -258,7 +258,7 @@ impl SyncWorker {
                 if product == Product::RNacos {
                     // The remote server keeps the metadata of an address, and applies it to the next instance at that
                     // address.
-                    set_removed_marker(&mut one);
+                    mark_mirror_as_removed(&mut one);
                     client.register_instance(namespace, &one).await?;
                 }
                 client.deregister_instance(namespace, &one).await?;

@@ -25,7 +25,7 @@ pub(super) fn new_remote_client(task: &SyncTask, url: &str) -> Result<Client> {
     };
     let route = Route {
         limits: REQUEST_LIMITS,
-        ..Route::direct(client::nacos_url(url).map_err(ClientError::from)?)
+        ..Route::direct(client::parse_nacos_url(url).map_err(ClientError::from)?)
     };
     Ok(Client::new(
         Transport::with_route(route, login)?.with_read_consistency(client::ReadConsistency::Linearizable),
@@ -58,7 +58,7 @@ impl RemoteClientPool {
             }
             // A starting node reports no version, and would be mistaken for r-nacos.
             let asked = match client.namespaces().await {
-                Ok(_) => client.product().await,
+                Ok(_) => client.detect_product().await,
                 Err(error) => Err(error),
             };
             attempts -= 1;

@@ -132,7 +132,7 @@ pub(super) async fn preview(
     let created_there = listed.iter().map(|it| NamespaceId::new(&it.id)).collect();
     let theirs = RemoteConfigs::list(&mut tools).await?;
     if !ignores_base && !task.is_read_only {
-        let mut base = parts.follow.read_base().await?;
+        let mut base = parts.follow.load_last_synced_state().await?;
         base.retain(|entry| task.includes_namespace(&entry.key.namespace_id()));
         let addresses: Vec<_> = task.urls().map(RegistryId::from_address).collect();
         task.bases
@@ -140,14 +140,14 @@ pub(super) async fn preview(
         task.bases.sort_unstable();
         task.bases.dedup();
         // At older feature levels, the last-synced state is kept only while a registry sync task is running.
-        task.bases.retain(|_| parts.follow.supports_sync_base());
+        task.bases.retain(|_| parts.follow.supports_last_synced_state());
         tools.worker = open_worker(parts, task).await?;
     }
-    let mut tools = tools.for_other_kind();
+    let mut tools = tools.for_other_resource_kind();
     let services = RemoteServices::list(&mut tools).await?;
     let follower = &tools.worker;
     let mut preview = Preview {
-        has_base: follower.lock_sync_state().has_base(),
+        has_base: follower.lock_sync_state().has_last_synced_state(),
         warnings,
         ..Preview::default()
     };
@@ -203,7 +203,7 @@ impl SyncWorker {
             .into_iter()
             .map(|one| one.id.clone())
             .collect();
-        let shared = self.report().kept.namespaces.clone();
+        let shared = self.lock_report().kept.namespaces.clone();
         for id in theirs.symmetric_difference(&ours) {
             let side = if theirs.contains(id) {
                 Side::Local
@@ -269,7 +269,7 @@ impl SyncWorker {
         for (name, local) in &ours {
             let remote = theirs.services.get(name).unwrap_or(&nothing);
             let mut known = self.lock_sync_state().services.remove(name).unwrap_or_default();
-            let plan = known.compare(ServiceSyncSnapshot {
+            let plan = known.plan_sync(ServiceSyncSnapshot {
                 now_ms,
                 remote,
                 local,

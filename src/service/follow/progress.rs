@@ -49,24 +49,24 @@ impl SyncProgress {
 impl SyncWorker {
     /// Records that the remote registry has responded, and that a sync loop has completed its pending work.
     pub(super) fn record_progress(&self, part: SyncLoopKind) {
-        self.report().heard_ms = clock::wall_ms();
-        let mut progress = self.progress();
+        self.lock_report().heard_ms = clock::wall_ms();
+        let mut progress = self.lock_progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.last_progress.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
-            tracing::info!(url = %self.task.public_url(), "sync with the remote registry has recovered");
+            tracing::info!(url = %self.task.redacted_url(), "sync with the remote registry has recovered");
         }
     }
 
     /// Records why a sync loop currently cannot continue.
     pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
-        let mut progress = self.progress();
+        let mut progress = self.lock_progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
             progress.last_progress.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
-            tracing::warn!(url = %self.task.public_url(), "failed to sync with the remote registry: {error}");
+            tracing::warn!(url = %self.task.redacted_url(), "failed to sync with the remote registry: {error}");
         }
         progress.errors.insert(part, error.clone());
     }
@@ -85,7 +85,7 @@ impl SyncWorker {
             };
             if !stored.as_ref().is_some_and(is_known) {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
-                    tracing::warn!(url = %self.task.public_url(), "sync with the remote registry has stalled");
+                    tracing::warn!(url = %self.task.redacted_url(), "sync with the remote registry has stalled");
                 }
                 if failures.record_result(self.store_report(&report).await).is_some() {
                     stored = Some((report, clock::now()));
@@ -98,13 +98,13 @@ impl SyncWorker {
 
     /// Builds an up-to-date sync progress report.
     pub(super) fn current_report(&self) -> SyncReport {
-        let mut report = self.report().clone();
+        let mut report = self.lock_report().clone();
         {
             let memory = self.lock_sync_state();
             report.copies_there = memory.instances_synced_to_remote().count() as u64;
             report.failures = memory.failures(NAMES_MAX);
         }
-        let progress = self.progress();
+        let progress = self.lock_progress();
         let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
         let worst = progress.errors.values().find(needs_operator);
         report.needs_operator = worst.is_some();

@@ -3,7 +3,7 @@
 //! No sync state is kept for them, so a removal cannot be distinguished from an addition on the other side. Therefore
 //! nothing is removed, and nothing is written to the remote registry.
 
-use super::error::{Result, SyncError, isolate_failure};
+use super::error::{Result, SyncError, isolate_item_failure};
 use super::report::NAMES_MAX;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
@@ -32,7 +32,7 @@ impl SyncWorker {
                 let compared = self
                     .compare_resources(client, kind, namespace, &mut failures)
                     .await;
-                if let Err(error) = isolate_failure(compared)? {
+                if let Err(error) = isolate_item_failure(compared)? {
                     failures.push(format!("{}s of {namespace}: {error}", kind.as_str()));
                 }
                 failures.truncate(NAMES_MAX);
@@ -53,7 +53,7 @@ impl SyncWorker {
         self.lock_sync_state()
             .set_failures(FailureCategory::Resources, failures);
         let of_others = (product != Product::Own).then(|| NOT_COPIED_FROM_NACOS.to_owned());
-        self.report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
+        self.lock_report().left_out = left.iter().map(ToString::to_string).chain(of_others).collect();
         Ok(())
     }
 

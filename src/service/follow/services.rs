@@ -85,7 +85,7 @@ impl SyncWorker {
             Some(is_ephemeral) => is_ephemeral,
             None => {
                 let id = service.namespace_id();
-                let Some(is_ephemeral) = client.is_ephemeral(id.as_public_str(), first).await? else {
+                let Some(is_ephemeral) = client.probe_service_ephemeral(id.as_public_str(), first).await? else {
                     // The service has been deleted in the meantime.
                     return Ok(there);
                 };
@@ -197,7 +197,7 @@ pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
 }
 
 /// Replaces the sync marker in the metadata with one that shows that the mirrored instance was removed.
-pub(super) fn set_removed_marker(copy: &mut FullInstance) {
+pub(super) fn mark_mirror_as_removed(copy: &mut FullInstance) {
     copy.metadata
         .insert(SYNC_MARKER_METADATA_KEY.to_owned(), String::new());
 }

@@ -61,10 +61,10 @@ impl RegistrySync {
 
 /// Returns whether the registry at this address is the cluster `id` itself. Other registries do not have this route.
 pub(in crate::service) async fn is_same_cluster(client: &mut Client, id: &str) -> bool {
-    query_site(client).await.is_ok_and(|site| site.cluster_id == id)
+    query_source_cluster(client).await.is_ok_and(|site| site.cluster_id == id)
 }
 
-async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
+async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {
     let response = client
         .request_extension(Method::GET, SITE_INFO_ROUTE, &[])
         .await?;
@@ -76,13 +76,13 @@ async fn query_site(client: &mut Client) -> client::Result<SiteInfo> {
 ///
 /// # Errors
 /// The remote registry does not respond, is not a cluster of this version, or does not own one of the namespaces.
-pub(super) async fn check_source_site(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
+pub(super) async fn check_source_cluster(client: &mut Client, task: &SyncTask, id: &str) -> Result<String> {
     let wrong = |reason: String| Err(SyncError::NeedsOperator(reason));
     if task.namespaces.is_empty() {
         return wrong("specify the namespaces to replicate to this cluster as read-only copies".to_owned());
     }
     let from = task.address();
-    let site = query_site(client).await.map_err(|error| {
+    let site = query_source_cluster(client).await.map_err(|error| {
         let reason = format!("cannot replicate from {from} as a remote site: {error}");
         match error {
             ClientError::Unreachable(_) => SyncError::Unreachable(reason),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::sleep;
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::gray_versions::LocalGrayVersion;
 use super::pool::RemoteClientPool;
 use super::sync_state::FailureCategory;
@@ -23,11 +23,11 @@ const PASS_DELAY_FACTOR: u32 = 9;
 
 impl SyncWorker {
     /// Periodically syncs the data that has no change notifications, until the future is dropped.
-    pub(super) async fn run_slow_sync(&self) {
+    pub(super) async fn run_periodic_sync(&self) {
         let (mut pool, mut equal_variants) = (RemoteClientPool::default(), HashSet::new());
         loop {
             let started = clock::now();
-            let pause = match self.slow_sync_pass(&mut pool, &mut equal_variants).await {
+            let pause = match self.run_periodic_sync_pass(&mut pool, &mut equal_variants).await {
                 Ok(()) => (started.elapsed() * PASS_DELAY_FACTOR)
                     .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
                     .max(started.elapsed()),
@@ -43,17 +43,17 @@ impl SyncWorker {
         }
     }
 
-    async fn slow_sync_pass(
+    async fn run_periodic_sync_pass(
         &self,
         pool: &mut RemoteClientPool,
         equal_variants: &mut HashSet<LocalGrayVersion>,
     ) -> Result<()> {
         pool.connect(&self.task).await?;
         let (product, client) = (pool.product, pool.primary_client()?);
-        self.verify_claim(client).await?;
+        self.verify_sync_ownership(client).await?;
         self.sync_namespaces(client).await?;
         self.find_implicit_namespaces(client).await?;
-        if let Err(error) = isolate_failure(self.compare_gray_versions(client, equal_variants).await)? {
+        if let Err(error) = isolate_item_failure(self.compare_gray_versions(client, equal_variants).await)? {
             let failure = format!("failed to compare gray versions: {error}");
             self.lock_sync_state()
                 .set_failures(FailureCategory::GrayVersions, vec![failure]);

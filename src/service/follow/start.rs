@@ -8,7 +8,7 @@ use super::{
 };
 use crate::service::base::caller::Caller;
 use client::Client;
-use domain::follow::{SyncEditRejection, address_to_store};
+use domain::follow::{SyncEditRejection, normalize_registry_address};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
@@ -45,7 +45,7 @@ impl SyncDependencies {
         self.follow.validate_task(&mut task, options, true).await?;
         if !task.is_read_only {
             let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
-            let (url, writes) = (task.public_url(), planned.there.len());
+            let (url, writes) = (task.redacted_url(), planned.there.len());
             tracing::info!(
                 url,
                 writes,
@@ -64,9 +64,9 @@ impl RegistrySync {
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
         self.log
             .require_feature(Feature::Sync, "registry sync tasks")?;
-        let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+        let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
-        if task.uses_sync_options() {
+        if task.requires_feature_level_4() {
             let what = "registry sync tasks with multiple addresses or with decryption";
             self.log.require_feature(Feature::SyncOptions, what)?;
         }
@@ -76,7 +76,7 @@ impl RegistrySync {
         if let Some((before, _)) = &before {
             // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
             // with credentials.
-            if before.public_url() == *task.url {
+            if before.redacted_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
             let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
@@ -86,11 +86,11 @@ impl RegistrySync {
             }
         }
         let moved = before.filter(|(before, _)| before.url != task.url);
-        let mut known = moved.map(|(_, report)| self.stored_identity(task, &report));
+        let mut known = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
         let mut is_moved = known.is_some();
         for url in task.urls() {
             let mut client = pool::new_remote_client(task, url)?;
-            let found = self.query_identity(&mut client, task).await?;
+            let found = self.query_remote_identity(&mut client, task).await?;
             match known.as_deref() {
                 Some(known) if known == found || known.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
@@ -99,7 +99,7 @@ impl RegistrySync {
                     return Err(Error::Invalid(reason));
                 }
                 None if task.is_read_only => known = Some(found),
-                None if is_dry_run => known = Some(self.check_claimable(found, options.take_over)?),
+                None if is_dry_run => known = Some(self.check_takeover_allowed(found, options.take_over)?),
                 None => known = Some(self.replace_claim(&mut client, found, options.take_over).await?),
             }
             is_moved = false;
@@ -109,7 +109,7 @@ impl RegistrySync {
 
     /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
     /// written.
-    fn stored_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
+    fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
         match task.is_read_only {
             true => report.kept.site.clone(),
             false => self.node.cluster_id().to_owned(),
@@ -117,10 +117,10 @@ impl RegistrySync {
     }
 
     /// The identity of the remote registry, as reported by one of its nodes.
-    async fn query_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
+    async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
         let own = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site::check_source_site(client, task, own).await;
+            let checked = site::check_source_cluster(client, task, own).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_same_cluster(client, own).await {
@@ -134,7 +134,7 @@ impl RegistrySync {
 
     /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
     /// returns that claim.
-    fn check_claimable(&self, other: String, take_over: bool) -> Result<String> {
+    fn check_takeover_allowed(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);
         }
@@ -147,7 +147,7 @@ impl RegistrySync {
     /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
     async fn replace_claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
-        if self.check_claimable(other, take_over)? != own {
+        if self.check_takeover_allowed(other, take_over)? != own {
             claim::claim_registry(client, own).await?;
         }
         Ok(own.to_owned())

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{RegistrySync, SyncKey, SyncRecord};
 use crate::service::base::outcome::table_read_error;
-use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry};
+use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry};
 use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
@@ -15,7 +15,7 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Reading from storage fails.
-    pub fn sync_base(&self) -> Result<Vec<SyncBaseEntry>> {
+    pub fn last_synced_state(&self) -> Result<Vec<LastSyncedEntry>> {
         let task = self
             .task_and_report()?
             .map(|(task, _)| task)
@@ -23,12 +23,12 @@ impl RegistrySync {
         let mut base = Vec::new();
         let read = self.state.for_each_sync_record(|key, note| {
             let registry = match &task {
-                Some(task) if task.uses_record(&key, note) => task.registry_id(),
+                Some(task) if task.owns_sync_record(&key, note) => task.registry_id(),
                 _ => note.registry(),
             };
             let is_base = registry != RegistryId::CURRENT_SYNC_TASK && !matches!(key, SyncKey::Copy(..));
-            if let Some(md5s) = note.base_md5s().filter(|_| is_base) {
-                base.push(SyncBaseEntry { key, md5s, registry });
+            if let Some(md5s) = note.last_synced_md5s().filter(|_| is_base) {
+                base.push(LastSyncedEntry { key, md5s, registry });
             }
         });
         read.map_err(table_read_error)?;
@@ -36,19 +36,19 @@ impl RegistrySync {
     }
 
     /// Whether the feature level of the cluster supports storing the last-synced state of remote registries.
-    pub fn supports_sync_base(&self) -> bool {
+    pub fn supports_last_synced_state(&self) -> bool {
         self.state.has_feature(Feature::SyncBase)
     }
 
     /// The last-synced state of each of these items, for any remote registry.
-    pub(in crate::service) async fn base_entries(
+    pub(in crate::service) async fn last_synced_entries(
         &self,
         subjects: Vec<Option<SyncKey>>,
-    ) -> Result<Vec<Option<BaseMd5s>>> {
+    ) -> Result<Vec<Option<LastSyncedMd5Pair>>> {
         let state = Arc::clone(&self.state);
         let read = tokio::task::spawn_blocking(move || {
             let base = |about: Option<SyncKey>| match about {
-                Some(about) => Ok(state.sync_record(&about)?.and_then(SyncRecord::base_md5s)),
+                Some(about) => Ok(state.sync_record(&about)?.and_then(SyncRecord::last_synced_md5s)),
                 None => Ok(None),
             };
             subjects
@@ -66,13 +66,13 @@ impl RegistrySync {
     ///
     /// # Errors
     /// The feature level is below 5, or the Raft write fails.
-    pub async fn store_base(&self, mut entries: Vec<(SyncKey, Option<SyncBaseEntry>)>) -> Result<()> {
+    pub async fn store_last_synced_state(&self, mut entries: Vec<(SyncKey, Option<LastSyncedEntry>)>) -> Result<()> {
         self.log
             .require_feature(Feature::SyncBase, "last-synced state records")?;
         if let Some((task, _)) = self.task_and_report()? {
             entries.retain(|(about, _)| !task.includes_namespace(&about.namespace_id()));
         }
-        let note = |entry: SyncBaseEntry| SyncRecord::from_sync_base(entry.md5s, entry.registry);
+        let note = |entry: LastSyncedEntry| SyncRecord::from_last_synced_entry(entry.md5s, entry.registry);
         self.store_sync_records(
             entries
                 .into_iter()
@@ -86,9 +86,9 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Reading from storage fails.
-    pub async fn read_base(self: &Arc<Self>) -> Result<Vec<SyncBaseEntry>> {
+    pub async fn load_last_synced_state(self: &Arc<Self>) -> Result<Vec<LastSyncedEntry>> {
         let follow = Arc::clone(self);
-        let read = tokio::task::spawn_blocking(move || follow.sync_base()).await;
+        let read = tokio::task::spawn_blocking(move || follow.last_synced_state()).await;
         read.map_err(|error| Error::Internal(error.to_string()))?
     }
 
@@ -97,17 +97,17 @@ impl RegistrySync {
     /// nothing linking them to the registry.
     ///
     /// # Errors
-    /// Same as [`RegistrySync::store_base`].
-    pub async fn merge_bases(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
-        let mut base = self.read_base().await?;
+    /// Same as [`RegistrySync::store_last_synced_state`].
+    pub async fn merge_last_synced_states(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
+        let mut base = self.load_last_synced_state().await?;
         base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
         if base.is_empty() {
             return Ok(());
         }
         let moved = base
             .into_iter()
-            .map(|entry| (entry.key.clone(), Some(SyncBaseEntry { registry, ..entry })));
-        self.store_base(moved.collect()).await
+            .map(|entry| (entry.key.clone(), Some(LastSyncedEntry { registry, ..entry })));
+        self.store_last_synced_state(moved.collect()).await
     }
 
     /// Stores last-synced records. A new record inherits any conflict noted in the record that it replaces.

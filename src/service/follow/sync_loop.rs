@@ -15,11 +15,11 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::error::Result;
-use super::pending::{LocalChanges, PendingNames};
+use super::pending::{LocalChanges, ChangedKeySet};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
-use super::watch::{RemoteWatch, WatchableKey};
+use super::watch::{RemoteChangeWatcher, WatchableKey};
 use super::worker::SyncWorker;
 use domain::model::NamespaceId;
 use engine::clock;
@@ -56,7 +56,7 @@ pub(super) struct PollResult<K> {
 pub(super) struct SyncContext<K> {
     pub(super) worker: Arc<SyncWorker>,
     pub(super) pool: RemoteClientPool,
-    pub(super) watch: Arc<RemoteWatch<K>>,
+    pub(super) watch: Arc<RemoteChangeWatcher<K>>,
     /// The synced namespaces.
     pub(super) namespaces: Vec<NamespaceId>,
 }
@@ -73,7 +73,7 @@ impl<K: WatchableKey> SyncContext<K> {
 
     /// Converts a context for syncing configs into one for services, or vice versa, keeping its connections
     /// and namespaces.
-    pub(super) fn for_other_kind<L: WatchableKey>(self) -> SyncContext<L> {
+    pub(super) fn for_other_resource_kind<L: WatchableKey>(self) -> SyncContext<L> {
         SyncContext {
             pool: self.pool,
             namespaces: self.namespaces,
@@ -94,11 +94,11 @@ pub(super) trait SyncedKind: Sized + Send {
     const CHANGED_MAX: usize;
 
     /// The pending local changes of this kind.
-    fn local_changes(changes: &LocalChanges) -> &PendingNames<Self::Key>;
+    fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<Self::Key>;
     /// Lists all resources of this kind in the remote registry.
     fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
     /// Subscribes to notifications for all resources.
-    fn watch_all(&self, watch: &RemoteWatch<Self::Key>);
+    fn watch_all(&self, watch: &RemoteChangeWatcher<Self::Key>);
     /// Resolves change notifications to the configs or services that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
     /// The resources whose known remote state differs from a newer full listing. They are read again, because
@@ -143,7 +143,7 @@ pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut 
 async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
     let worker = Arc::clone(&tools.worker);
     let client = tools.pool.connect(&worker.task).await?;
-    worker.verify_claim(client).await?;
+    worker.verify_sync_ownership(client).await?;
     tools.namespaces = worker.sync_namespaces(client).await?;
     let (started, began_ms) = (clock::now(), clock::wall_ms());
     let mut subject = S::list(tools).await?;
@@ -220,7 +220,7 @@ async fn sync_incrementally<S: SyncedKind>(
         let mut due = Vec::new();
         if clock::now() >= next_poll {
             let client = tools.pool.primary_client()?;
-            follower.verify_claim(client).await?;
+            follower.verify_sync_ownership(client).await?;
             if follower.sync_namespaces(client).await? != tools.namespaces {
                 return Ok(());
             }
@@ -240,7 +240,7 @@ async fn sync_incrementally<S: SyncedKind>(
         if follower.task.is_read_only && !changed.is_empty() {
             // The data that was just read may come from a remote cluster that was just restored from a
             // backup, so verify its cluster ID.
-            follower.verify_claim(tools.pool.primary_client()?).await?;
+            follower.verify_sync_ownership(tools.pool.primary_client()?).await?;
         }
         if let ComparisonScope::Changed(names) = &mut scope {
             names.extend(changed.into_iter().chain(due));
@@ -263,8 +263,8 @@ impl SyncWorker {
     fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
         self.record_progress(part);
         match part {
-            SyncLoopKind::Configs => self.report().configs_ms = at_ms,
-            _ => self.report().instances_ms = at_ms,
+            SyncLoopKind::Configs => self.lock_report().configs_ms = at_ms,
+            _ => self.lock_report().instances_ms = at_ms,
         }
     }
 }

@@ -8,7 +8,7 @@ use tokio::time::Instant;
 
 use super::error::SyncError;
 use super::keys::{config_path, service_path};
-use domain::follow::{BaseMd5s, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
+use domain::follow::{LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
 
@@ -52,7 +52,7 @@ pub(super) struct SyncState {
     /// Namespaces that both registries had according to the last-synced state.
     pub(super) base_namespaces: Vec<NamespaceId>,
     /// The last-synced MD5s of each config.
-    pub(super) configs: HashMap<ConfigKey, BaseMd5s>,
+    pub(super) configs: HashMap<ConfigKey, LastSyncedMd5Pair>,
     /// The registry sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceSyncState>,
     /// Whether each remote service is ephemeral, where the listings do not report it.
@@ -103,7 +103,7 @@ impl SyncState {
     }
 
     /// Whether any last-synced state was loaded from storage.
-    pub(super) fn has_base(&self) -> bool {
+    pub(super) fn has_last_synced_state(&self) -> bool {
         !(self.configs.is_empty() && self.services.is_empty() && self.base_namespaces.is_empty())
     }
 
@@ -128,7 +128,7 @@ impl SyncState {
     /// The instances that were synced to the remote registry.
     pub(super) fn instances_synced_to_remote(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, known)| {
-            let copies = known.remote_copies();
+            let copies = known.mirrored_endpoints();
             copies.map(|endpoint| (service.clone(), endpoint.clone()))
         })
     }

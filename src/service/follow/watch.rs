@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::error::{Result, SyncError};
-use super::pending::PendingNames;
+use super::pending::ChangedKeySet;
 use super::pool::{RemoteClientPool, WORKERS};
 use client::{
     ChangeNotification, Client, ClientError, ConfigName, ConnectionModule, Product, RequestSender,
@@ -55,9 +55,9 @@ pub(super) trait WatchableKey: Clone + Ord + Hash + Send + Sync + 'static {
 
 /// Subscribes to the remote registry's change notifications for configs or for services.
 #[derive(Debug)]
-pub(super) struct RemoteWatch<K> {
+pub(super) struct RemoteChangeWatcher<K> {
     /// Remote changes. The set is incomplete after a connection has closed; all names must then be subscribed again.
-    pub(super) pending: PendingNames<K>,
+    pub(super) pending: ChangedKeySet<K>,
     requests: Mutex<HashMap<K, Option<Md5>>>,
     request_added: Notify,
     is_connected: AtomicBool,
@@ -65,10 +65,10 @@ pub(super) struct RemoteWatch<K> {
     connection_epoch: AtomicU64,
 }
 
-impl<K> Default for RemoteWatch<K> {
-    fn default() -> RemoteWatch<K> {
-        RemoteWatch {
-            pending: PendingNames::default(),
+impl<K> Default for RemoteChangeWatcher<K> {
+    fn default() -> RemoteChangeWatcher<K> {
+        RemoteChangeWatcher {
+            pending: ChangedKeySet::default(),
             requests: Mutex::default(),
             request_added: Notify::new(),
             is_connected: AtomicBool::new(false),
@@ -78,7 +78,7 @@ impl<K> Default for RemoteWatch<K> {
 }
 
 /// The gRPC connections to the remote registry, and the configs or services that each is subscribed to.
-struct Connections<K> {
+struct WatchConnections<K> {
     /// Each connection with its number of subscriptions.
     senders: Vec<(RequestSender, usize)>,
     known: HashMap<K, usize>,
@@ -86,7 +86,7 @@ struct Connections<K> {
     receivers: JoinSet<ClientError>,
 }
 
-impl<K: WatchableKey> RemoteWatch<K> {
+impl<K: WatchableKey> RemoteChangeWatcher<K> {
     /// Requests notifications for these configs or services. For a config, also reports the version that was
     /// read, because some servers repeat a notification until then.
     pub(super) fn request_watches(&self, wishes: impl IntoIterator<Item = WatchRequest<K>>) {
@@ -140,7 +140,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
         task: &SyncTask,
     ) -> Result<Infallible> {
         let client = pool.connect(task).await?;
-        let mut connections = Connections {
+        let mut connections = WatchConnections {
             senders: Vec::new(),
             known: HashMap::new(),
             receivers: JoinSet::new(),
@@ -154,7 +154,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
     async fn subscribe_all_requested(
         self: &Arc<Self>,
         client: &mut Client,
-        connections: &mut Connections<K>,
+        connections: &mut WatchConnections<K>,
     ) -> Result<Infallible> {
         loop {
             let wishes = std::mem::take(&mut *self.watch_requests());
@@ -170,7 +170,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
         }
     }
 
-    async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut Connections<K>) -> Result<()> {
+    async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut WatchConnections<K>) -> Result<()> {
         let mut listening = client
             .open_named_watch_connection(SYNC_CLIENT_VERSION, K::MODULE)
             .await?;
@@ -181,14 +181,14 @@ impl<K: WatchableKey> RemoteWatch<K> {
             let ClientError::NotAllowed(_) = error else {
                 return Err(error.into());
             };
-            client.renew_login(&mut requester).await?;
+            client.refresh_connection_token(&mut requester).await?;
             requester.watch_service(SYNC_MARKER_SERVICE).await?;
         }
         connections.senders.push((requester, 0));
         let watch = Arc::clone(self);
         connections.receivers.spawn(async move {
             loop {
-                match listening.next().await {
+                match listening.next_notification().await {
                     Ok(news) => watch.pending.add(K::from_notification(news)),
                     Err(ended) => return ended,
                 }
@@ -202,7 +202,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
     async fn subscribe_requested(
         self: &Arc<Self>,
         client: &mut Client,
-        connections: &mut Connections<K>,
+        connections: &mut WatchConnections<K>,
         wishes: HashMap<K, Option<Md5>>,
     ) -> Result<Vec<K>> {
         let mut by_connection: HashMap<usize, Vec<WatchRequest<K>>> = HashMap::new();
@@ -238,7 +238,7 @@ impl<K: WatchableKey> RemoteWatch<K> {
             {
                 let mut asked = K::send_subscriptions(requester.clone(), part).await;
                 if let Err(ClientError::NotAllowed(_)) = asked {
-                    client.renew_login(requester).await?;
+                    client.refresh_connection_token(requester).await?;
                     asked = K::send_subscriptions(requester.clone(), part).await;
                 }
                 changed.extend(asked?);

@@ -70,7 +70,7 @@ impl SyncWorker {
         let memory = parts.follow.state_failures.run_blocking(move || {
             let mut memory = SyncState::default();
             let read = state.for_each_sync_record(|about, note| {
-                if wanted.uses_record(&about, note) {
+                if wanted.owns_sync_record(&about, note) {
                     memory.restore_record(about, note);
                 }
             });
@@ -116,11 +116,11 @@ impl SyncWorker {
         self.sync_state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn report(&self) -> MutexGuard<'_, SyncReport> {
+    pub(super) fn lock_report(&self) -> MutexGuard<'_, SyncReport> {
         self.report.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn progress(&self) -> MutexGuard<'_, SyncProgress> {
+    pub(super) fn lock_progress(&self) -> MutexGuard<'_, SyncProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

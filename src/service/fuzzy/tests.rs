@@ -52,7 +52,7 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["d00", "gone"], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let pushes = send_due_pushes(&mut teller, &there);
     let mut notified = BTreeMap::new();
@@ -101,14 +101,14 @@ async fn empty_diff_is_pushed_only_for_initial_watch() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     assert_eq!(send_due_pushes(&mut teller, &there), []);
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(
@@ -127,7 +127,7 @@ async fn changes_are_pushed_once_with_current_state() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     there.insert(key("b"));
     teller.on_name_change(&key("b"), true);
@@ -165,14 +165,14 @@ async fn cancelled_or_replaced_watch_gets_no_more_pushes() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let old = send_due_pushes(&mut teller, &there).remove(0);
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let new = send_due_pushes(&mut teller, &there).remove(0);
     assert_ne!(old.0, new.0);
@@ -196,7 +196,7 @@ async fn snapshot_install_pushes_diff_against_known_names() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a", "b"], false),
         &keys(&["a", "b"]),
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let there = keys(&["b", "c"]);
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
@@ -245,7 +245,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
 
     assert!(
         teller
-            .set_visibility(MATCH_ALL_PATTERN, VisibilityFilter::everything())
+            .set_visibility(MATCH_ALL_PATTERN, VisibilityFilter::allow_all())
             .is_some()
     );
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);

@@ -91,7 +91,7 @@ impl Watchable for ServiceKey {
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {
-            let look = |registry: &Registry, _| registry.scan_populated_services(&after, SCAN_BATCH_SIZE);
+            let look = |registry: &Registry, _| registry.scan_non_empty_services(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));

@@ -8,7 +8,7 @@ use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::base::outcome::table_read_error;
-use crate::service::config::{Configs, NewConfig, NewGrayVersion, RawConfigName};
+use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
@@ -28,7 +28,7 @@ fn describe_differences(
 ) -> Option<String> {
     let (md5, known) = here?;
     let text = (md5 != Md5::of(content.as_bytes())).then_some("text");
-    let differences = text.into_iter().chain(wanted.differences(&known));
+    let differences = text.into_iter().chain(wanted.differing_attribute_names(&known));
     let differences: Vec<_> = differences.collect();
     if differences.is_empty() {
         return Some(String::new());
@@ -155,17 +155,17 @@ impl Configs {
             notes.push("skipped the config history: importing it requires feature level 3".to_owned());
             it.history.clear();
         }
-        let dropped = it.limit_history(IMPORTED_HISTORY_MAX);
+        let dropped = it.truncate_history(IMPORTED_HISTORY_MAX);
         if has_history && dropped > 0 {
             notes.push(format!(
                 "skipped the oldest history versions ({dropped}): the history is too large"
             ));
         }
         let history = std::mem::take(&mut it.history);
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            ..NewConfig::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?;
         let earlier = history
@@ -205,7 +205,7 @@ impl Configs {
             ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
             gray: Some(NewGrayVersion {
@@ -215,7 +215,7 @@ impl Configs {
                 expression: &it.rule.expression,
                 priority: it.rule.priority,
             }),
-            ..NewConfig::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
         let warning = self.publish(publication, &options.caller).await?;

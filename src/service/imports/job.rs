@@ -47,14 +47,14 @@ pub struct ImportJobs {
     node: Arc<ThisNode>,
     peers: PeerQuerier,
     stopping: Shutdown,
-    newest: Mutex<Option<Arc<Job>>>,
+    newest: Mutex<Option<Arc<ImportJob>>>,
     /// The latest job from before this process started.
     persisted_status: Option<JobStatus>,
 }
 
 /// An import job and its progress.
 #[derive(Debug)]
-struct Job {
+struct ImportJob {
     source: String,
     dry_run: bool,
     started_ms: i64,
@@ -65,7 +65,7 @@ struct Job {
 
 #[derive(Debug)]
 struct JobProgress {
-    state: State,
+    state: JobState,
     batcher: ImportBatcher,
     /// Number of configs whose local content differs from the source after the import.
     differing: usize,
@@ -81,7 +81,7 @@ struct JobProgress {
     schemars(rename = "ImportJobState")
 )]
 #[serde(rename_all = "camelCase")]
-enum State {
+enum JobState {
     Running,
     /// The job ran to completion.
     Done,
@@ -99,7 +99,7 @@ enum State {
 pub struct JobStatus {
     /// The node that runs the job.
     node: u64,
-    state: State,
+    state: JobState,
     /// Address of the source registry, or a label for a file.
     source: String,
     started_ms: i64,
@@ -135,12 +135,12 @@ impl ImportJobs {
         }
     }
 
-    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<Job>>> {
+    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<ImportJob>>> {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Records `job` as the latest job, unless another job is running.
-    fn set_latest_job(&self, job: &Arc<Job>) -> Result<()> {
+    fn set_latest_job(&self, job: &Arc<ImportJob>) -> Result<()> {
         let mut newest = self.lock_latest_job();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
             return Err(already_running_error());
@@ -172,16 +172,16 @@ impl ImportJobs {
         wanted: ImportFilter,
         options: ImportOptions,
     ) -> Result<()> {
-        if self.status().await.is_some_and(|job| job.state == State::Running) {
+        if self.status().await.is_some_and(|job| job.state == JobState::Running) {
             return Err(already_running_error());
         }
-        let job = Arc::new(Job {
+        let job = Arc::new(ImportJob {
             source: source.to_string(),
             dry_run: options.caller.release_options.is_dry_run,
             started_ms: clock::wall_ms(),
             cancelled: self.stopping.child(),
             progress: Mutex::new(JobProgress {
-                state: State::Running,
+                state: JobState::Running,
                 batcher: ImportBatcher::new(
                     wanted.clone(),
                     Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX),
@@ -225,7 +225,7 @@ impl ImportJobs {
     /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
         let here = self.local_status();
-        if here.as_ref().is_some_and(|job| job.state == State::Running) {
+        if here.as_ref().is_some_and(|job| job.state == JobState::Running) {
             return here;
         }
         let there = self
@@ -233,7 +233,7 @@ impl ImportJobs {
             .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
-        all.max_by_key(|job| (job.state == State::Running, job.started_ms))
+        all.max_by_key(|job| (job.state == JobState::Running, job.started_ms))
     }
 
     /// Cancels the running job on any node. Items that were already written are kept.
@@ -244,13 +244,13 @@ impl ImportJobs {
     }
 }
 
-impl Job {
+impl ImportJob {
     fn progress(&self) -> MutexGuard<'_, JobProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_running(&self) -> bool {
-        self.progress().state == State::Running
+        self.progress().state == JobState::Running
     }
 
     /// Reads the source and writes its items, then compares the configs.
@@ -266,7 +266,7 @@ impl Job {
         let is_running = source.is_running_server();
         let base = importer
             .follow
-            .read_base()
+            .load_last_synced_state()
             .await
             .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
@@ -291,7 +291,7 @@ impl Job {
                 migration::sync_base::previous_source_ids(&base, &self.progress().batcher.report.md5s);
             importer
                 .follow
-                .merge_bases(&aliases, registry)
+                .merge_last_synced_states(&aliases, registry)
                 .await
                 .map_err(|error| error.to_string())?;
         }
@@ -325,9 +325,9 @@ impl Job {
     /// Compares the content of all source configs with the current local content.
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
-        let mut report = self.progress().batcher.report.for_comparison();
+        let mut report = self.progress().batcher.report.clone_for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
-            report.compare(|name| importer.configs.content_md5_hex(name));
+            report.compare_with_target(|name| importer.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;
@@ -383,9 +383,9 @@ impl Job {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {
-            State::Done
+            JobState::Done
         } else {
-            State::Cancelled
+            JobState::Cancelled
         };
         let why = done.and_then(std::result::Result::err);
         tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
@@ -395,7 +395,7 @@ impl Job {
     fn status(&self, node: u64) -> JobStatus {
         let progress = self.progress();
         let intake = &progress.batcher;
-        let report = if progress.state == State::Running {
+        let report = if progress.state == JobState::Running {
             intake.report.counts_json(self.dry_run)
         } else {
             intake.report.to_json(self.dry_run)

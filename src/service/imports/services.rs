@@ -177,7 +177,7 @@ impl ServiceRegistry {
             enabled: Some(it.enabled),
             metadata: to_metadata(it.metadata),
         };
-        let (endpoint, instance) = new.check(self.metadata_length_max())?;
+        let (endpoint, instance) = new.validate(self.metadata_length_max())?;
         let here = self.instance(&service, &endpoint).ok();
         let differences = here.map(|here| match *here.instance == instance {
             true => String::new(),

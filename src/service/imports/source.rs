@@ -13,7 +13,7 @@ use domain::model::without_credentials;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
 use migration::live_server::{self, SourceProduct};
-use migration::r_nacos::{fetch_backup, read_transfer};
+use migration::r_nacos::{fetch_backup, read_export_file};
 use migration::source::{Result, SourceError, read_blocking};
 
 /// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
@@ -52,7 +52,7 @@ impl ImportSource {
         login: Credentials,
         kind: SourceProduct,
     ) -> std::result::Result<ImportSource, ClientError> {
-        let route = Route::direct(client::nacos_url(url)?);
+        let route = Route::direct(client::parse_nacos_url(url)?);
         Ok(ImportSource(ImportSourceKind::LiveServer(
             Box::new(route),
             login,
@@ -65,7 +65,7 @@ impl ImportSource {
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn from_backup_endpoint(url: &str, token: String) -> std::result::Result<ImportSource, ClientError> {
-        let route = Route::direct(client::nacos_url(url)?);
+        let route = Route::direct(client::parse_nacos_url(url)?);
         Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))
     }
 
@@ -95,7 +95,7 @@ impl ImportSource {
                         "{address} is an address of this cluster"
                     )));
                 }
-                live_server::read(&mut client, kind, wanted, &out).await
+                live_server::read_live_server(&mut client, kind, wanted, &out).await
             }
             ImportSourceKind::Backup(route, token) => {
                 let unstored = |reason: &dyn fmt::Display| {
@@ -113,12 +113,12 @@ impl ImportSource {
                 read_blocking(out, move |each| {
                     let rewound = file.rewind();
                     rewound.map_err(|error| SourceError::Unreadable(error.to_string()))?;
-                    read_transfer(BufReader::new(file), each)
+                    read_export_file(BufReader::new(file), each)
                 })
                 .await
             }
             ImportSourceKind::File(file) => {
-                read_blocking(out, move |each| read_transfer(BufReader::new(file), each)).await
+                read_blocking(out, move |each| read_export_file(BufReader::new(file), each)).await
             }
         }
     }

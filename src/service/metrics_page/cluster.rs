@@ -4,13 +4,13 @@ use raft::{DiskSpaceLevel, Index, RoleKind};
 
 use engine::cluster::{LaneStatus, MessageClass, PeerConnectionStatus};
 use engine::consensus::{NodeStatus, QueueLengths};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Number of Raft ticks per second.
 const TICKS_PER_SECOND: f64 = 50.0;
 
 /// Raft metrics. `status` may be one tick old, while `applied` is current. Applied entries are committed and durable.
-pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStatus, applied: Index) {
+pub(in crate::service) fn render_raft_metrics(page: &mut MetricsWriter, status: &NodeStatus, applied: Index) {
     let raft = &status.raft;
     page.add_integer(&names::RAFT_TERM, &[], raft.term.0);
     let roles = [
@@ -44,7 +44,7 @@ pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStat
     page.add_integer(&names::RAFT_ELECTIONS, &[], counts.elections);
     page.add_integer(&names::RAFT_ELECTIONS_WON, &[], counts.elections_won);
     let leaderless = counts.leaderless_ticks as f64 / TICKS_PER_SECOND;
-    page.add_number(&names::RAFT_LEADERLESS, &[], leaderless);
+    page.add_float(&names::RAFT_LEADERLESS, &[], leaderless);
     page.add_integer(&names::RAFT_LEADER_CHANGES, &[], counts.leader_changes);
     page.add_integer(&names::RAFT_SNAPSHOTS, &[], counts.snapshots_installed);
     page.add_integer(&names::RAFT_SNAPSHOTS_MADE, &[], counts.snapshots_made);
@@ -60,7 +60,7 @@ pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStat
 }
 
 /// Renders the replication progress of each peer, as known to the leader.
-fn render_follower_metrics(page: &mut Page, status: &NodeStatus) {
+fn render_follower_metrics(page: &mut MetricsWriter, status: &NodeStatus) {
     let peers = &status.raft.peers;
     let ids: Vec<String> = peers.iter().map(|peer| peer.id.to_string()).collect();
     let peers = || peers.iter().zip(&ids);
@@ -83,7 +83,7 @@ fn render_follower_metrics(page: &mut Page, status: &NodeStatus) {
 }
 
 /// Lengths of the queues around the Raft core.
-pub(in crate::service) fn render_queue_metrics(page: &mut Page, queues: &QueueLengths) {
+pub(in crate::service) fn render_queue_metrics(page: &mut MetricsWriter, queues: &QueueLengths) {
     let lengths = [
         ("peer_messages", queues.messages),
         ("requests", queues.requests),
@@ -100,7 +100,7 @@ pub(in crate::service) fn render_queue_metrics(page: &mut Page, queues: &QueueLe
 }
 
 /// Metrics of the peer connections. If a node ID is known with two incarnations, the newer one is shown.
-pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerConnectionStatus], unknown: u64) {
+pub(in crate::service) fn render_peer_metrics(page: &mut MetricsWriter, peers: &[PeerConnectionStatus], unknown: u64) {
     let mut shown: Vec<(String, &PeerConnectionStatus)> = Vec::new();
     for peer in peers {
         let id = peer.id.to_string();

@@ -1,11 +1,11 @@
 //! Metrics with the names that Nacos uses, for existing dashboards (nacos-protocol.md, "Metrics").
 
 use crate::service::services::Services;
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 impl Services {
     /// Adds `nacos_monitor` and the durations of requests. Queues that exist only in a Java server are shown as empty.
-    pub(super) fn render_nacos_metrics(&self, page: &mut Page) {
+    pub(super) fn render_nacos_metrics(&self, page: &mut MetricsWriter) {
         let (http, grpc) = (&self.operation.metrics.http, &self.operation.metrics.grpc);
         let reads =
             http.requests_for_route("GET", "/v1/cs/configs") + grpc.requests_of_type("ConfigQueryRequest");
@@ -18,9 +18,9 @@ impl Services {
             .registry
             .discovery
             .with_registry(|registry, _| (registry.listed_service_count(), registry.instance_count()));
-        let pushes = self.naming.subscribers.naming_push.metrics.state(false);
+        let pushes = self.naming.subscribers.naming_push.metrics.statistics(false);
         let leads = self.cluster.log.consensus().status().leads();
-        let long_polls = self.configs.push.long_polls().min(waiting) as f64;
+        let long_polls = self.configs.push.long_poll_count().min(waiting) as f64;
         let core = [("longConnection", connections as f64)];
         let config = [
             ("configCount", self.configs.state.config_count() as f64),
@@ -57,7 +57,7 @@ impl Services {
             ("naming", &naming[..]),
         ] {
             for (name, number) in numbers {
-                page.add_number(
+                page.add_float(
                     &names::NACOS_MONITOR,
                     &[("module", module), ("name", name)],
                     *number,
@@ -65,13 +65,13 @@ impl Services {
             }
         }
         for (version, listeners) in [("v1", long_polls), ("v2", waiting as f64 - long_polls)] {
-            page.add_number(
+            page.add_float(
                 &names::NACOS_CONFIG_SUBSCRIBER,
                 &[("module", "config"), ("version", version)],
                 listeners,
             );
         }
-        http.render_as_nacos(page);
-        grpc.render_as_nacos(page);
+        http.render_nacos_metrics(page);
+        grpc.render_nacos_metrics(page);
     }
 }

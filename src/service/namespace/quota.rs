@@ -105,7 +105,7 @@ impl Quotas {
                     };
                     let mut count = 0;
                     self.state
-                        .for_each(&query, &VisibilityFilter::everything(), |_| count += 1);
+                        .for_each(&query, &VisibilityFilter::allow_all(), |_| count += 1);
                     count
                 };
                 self.state.namespaces().into_iter().map(count).sum()

@@ -49,7 +49,7 @@ pub struct SettingsChange {
 impl Services {
     /// The settings of each namespace in which the caller has any read permission.
     pub fn namespace_settings(&self, permissions: &CallerPermissions) -> Vec<NamespaceSettingsView> {
-        let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
+        let (documents, rules) = (self.settings_documents(), self.configs.state.approval_rules());
         let readable = self
             .namespaces
             .all()
@@ -85,7 +85,7 @@ impl Services {
         let needs = match change.colour {
             Some(_) => AccessRequirement::Administrator,
             None => {
-                AccessRequirement::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write)
+                AccessRequirement::Resource(Resource::all_in_namespace(Kind::Config, namespace.as_str()), Action::Write)
             }
         };
         self.access.check_caller_permission(caller, &needs)?;
@@ -102,7 +102,7 @@ impl Services {
                 "an environment-specific config key must be 1 to {KEY_BYTES_MAX} bytes long"
             )));
         }
-        let documents = self.documents();
+        let documents = self.settings_documents();
         let changed = documents.update::<Settings>(caller, namespace, |seen| {
             let mut settings = match documents::parse_document::<Settings>(seen) {
                 Err(_) if change.colour.is_some() => Settings::default(),
@@ -122,7 +122,7 @@ impl Services {
         changed.await
     }
 
-    fn documents(&self) -> Documents {
+    fn settings_documents(&self) -> Documents {
         Documents::new(&self.configs.log, &self.configs.state)
     }
 }

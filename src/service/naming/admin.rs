@@ -9,7 +9,7 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{ServiceRegistry, wrong_kind_error};
+use super::{ServiceRegistry, instance_kind_mismatch_error};
 use crate::service::base::bugs;
 use crate::service::base::caller::Caller;
 use crate::service::base::outcome::unexpected_outcome_error;
@@ -84,7 +84,7 @@ impl ServiceRegistry {
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
         if self.service_kind(&service) == Some(Kind::Ephemeral) {
-            return Err(wrong_kind_error(&named, Kind::Ephemeral));
+            return Err(instance_kind_mismatch_error(&named, Kind::Ephemeral));
         }
         let persistent = StoredInstance {
             instance: Arc::new(instance),
@@ -95,7 +95,7 @@ impl ServiceRegistry {
         }
         // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
         // cluster is removed only afterwards, so that consumers never see the service without it.
-        let before = |registry: &Registry, _| registry.persistent_in_other_clusters(&service, &endpoint);
+        let before = |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
@@ -110,7 +110,7 @@ impl ServiceRegistry {
                 Ok(())
             }
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Ephemeral))
+                Err(instance_kind_mismatch_error(&named, Kind::Ephemeral))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -144,7 +144,7 @@ impl ServiceRegistry {
         settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&settings)?;
+        check_protect_threshold(&settings)?;
         let exists = naming_rejection_error(
             NamingRejection::ServiceExists,
             format!("specified service {} already exists!", service.grouped_name()),
@@ -176,9 +176,9 @@ impl ServiceRegistry {
         mut settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&settings)?;
+        check_protect_threshold(&settings)?;
         let named = service.grouped_name().to_owned();
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(service_not_found(&service));
         };
         settings.ephemeral = kind == Kind::Ephemeral;
@@ -192,7 +192,7 @@ impl ServiceRegistry {
         {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -211,7 +211,7 @@ impl ServiceRegistry {
                 service.grouped_name()
             ),
         );
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(missing);
         };
         if !self
@@ -266,7 +266,7 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(naming_rejection_error(
                 NamingRejection::Other,
                 format!("service not found:{named}"),
@@ -281,7 +281,7 @@ impl ServiceRegistry {
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -300,11 +300,11 @@ impl ServiceRegistry {
         meant: Option<Kind>,
         caller: &Caller,
     ) -> Result<()> {
-        let kind = self.listed_kind(&service);
+        let kind = self.listed_service_kind(&service);
         if let (Some(holds), Some(meant)) = (kind, meant)
             && holds != meant
         {
-            return Err(wrong_kind_error(service.grouped_name(), holds));
+            return Err(instance_kind_mismatch_error(service.grouped_name(), holds));
         }
         if kind.is_none() {
             let namespace = service.namespace_id();
@@ -484,7 +484,7 @@ impl ServiceRegistry {
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.service_kind(service) == Some(Kind::Persistent) {
-            self.log.check_locally_owned(caller, &service.namespace_id())?;
+            self.log.check_namespace_writable(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
@@ -510,7 +510,7 @@ impl ServiceRegistry {
 
     /// Whether a listed service is ephemeral or persistent; an empty service has the kind of its last
     /// instance.
-    fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.listed_service_kind(service))
     }
@@ -559,7 +559,7 @@ fn service_not_found(service: &ServiceKey) -> Error {
 
 /// Validates the protection threshold. Any number is accepted, as in Nacos. Above 1, a service is always protected;
 /// below 0, never.
-fn check_threshold(set: &ServiceMetadata) -> Result<()> {
+fn check_protect_threshold(set: &ServiceMetadata) -> Result<()> {
     if set.protect_threshold.is_finite() {
         Ok(())
     } else {

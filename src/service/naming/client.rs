@@ -15,10 +15,10 @@ use tokio::time::Instant;
 
 use super::proxied::ProxiedClients;
 use super::subscribers::Subscribers;
-use super::wrong_kind_error;
+use super::instance_kind_mismatch_error;
 use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Filter, Instance, Stamp};
+use domain::naming::{Filter, Instance, Timestamp};
 use engine::capacity::OWN_RECORDS_MIN;
 use engine::clock;
 pub use engine::discovery::ResponseFormat;
@@ -26,7 +26,7 @@ use engine::discovery::{Discovery, Readiness};
 use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::NamingClientInfo;
-use engine::push::{NamingPush, NamingWatch, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
+use engine::push::{NamingPush, ClientSubscriptions, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
@@ -62,7 +62,7 @@ pub struct NamingClient {
     format: ResponseFormat,
     /// When the client was registered.
     opened: Instant,
-    watch: NamingWatch,
+    watch: ClientSubscriptions,
     /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
     has_deregistered: AtomicBool,
     /// Whether the client was asked to move to another node.
@@ -78,7 +78,7 @@ struct Subscription {
     /// The instance filter, shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
     /// Version of the instance list that the client knows, from a response or from an acknowledged push.
-    known: Stamp,
+    known: Timestamp,
     /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
     /// is half the size of an `Instant`.
     held_until_us: u64,
@@ -152,7 +152,7 @@ impl NamingClient {
             )));
         }
         self.discovery.update(|registry, now_ms| {
-            registry.on_client_restoring(now_ms, &self.id);
+            registry.extend_reconnect_window(now_ms, &self.id);
             let room = registry.remaining_capacity(OWN_RECORDS_MIN);
             let room = room.min(
                 INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
@@ -169,7 +169,7 @@ impl NamingClient {
                 return Ok(());
             }
             let done = registry.register_instance_batch(now_ms, &self.id, service, set);
-            done.map_err(|wrong| wrong_kind_error(service.grouped_name(), wrong.holds))
+            done.map_err(|wrong| instance_kind_mismatch_error(service.grouped_name(), wrong.holds))
         })
     }
 
@@ -223,11 +223,11 @@ impl NamingClient {
     /// Pushes a subscribed service, even if the client should already have its current instance list.
     pub fn push(&self, service: &ServiceKey) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
-            subscription.known = Stamp::default();
+            subscription.known = Timestamp::default();
         }
         self.watcher()
             .marks
-            .mark(WatcherTask::Service(service.clone()), clock::now());
+            .mark_dirty(WatcherTask::Service(service.clone()), clock::now());
     }
 
     /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is
@@ -241,14 +241,14 @@ impl NamingClient {
         })?;
         self.watcher()
             .marks
-            .mark(WatcherTask::Service(service), clock::now());
+            .mark_dirty(WatcherTask::Service(service), clock::now());
         Ok(())
     }
 
     fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
         self.lock_denied_subscriptions().remove(service);
         self.discovery
-            .update(|registry, now_ms| registry.on_client_restoring(now_ms, &self.id));
+            .update(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
@@ -273,7 +273,7 @@ impl NamingClient {
                 let subscription = Subscription {
                     slot,
                     filter,
-                    known: Stamp::default(),
+                    known: Timestamp::default(),
                     held_until_us: self.earliest_push_us(),
                 };
                 // All subscribers of a service share its name in memory.
@@ -328,7 +328,7 @@ impl NamingClient {
             return;
         }
         match self.is_moving.load(Relaxed) {
-            true => self.retain_instances_during_move(),
+            true => self.retain_instances_during_redirect(),
             false => self.remove_instances(),
         }
     }
@@ -339,12 +339,12 @@ impl NamingClient {
         self.is_moving.store(true, Relaxed);
     }
 
-    fn retain_instances_during_move(&self) {
+    fn retain_instances_during_redirect(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         discovery.update(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
         self.stopping.spawn_until_shutdown(async move {
             tokio::time::sleep(MOVE_GRACE).await;
-            while discovery.update(|registry, now_ms| registry.release_retained_batch(now_ms, &id)) {
+            while discovery.update(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id)) {
                 tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
             }
         });
@@ -418,7 +418,7 @@ impl NamingClient {
 
     /// The instance list to push now, with its version. `None` if the client already knows that state or is
     /// not subscribed.
-    pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
+    pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
             let subscription = subscriptions.get(service)?;
@@ -429,7 +429,7 @@ impl NamingClient {
     }
 
     /// Records that the client has this version of the service's instance list.
-    pub(in crate::service) fn record_known_state(&self, service: &ServiceKey, state: Stamp) {
+    pub(in crate::service) fn record_known_version(&self, service: &ServiceKey, state: Timestamp) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = subscription.known.max(state);
         }

@@ -14,7 +14,7 @@ use super::subscribers::{RESPONSE_BYTES_MAX, Subscriber, Subscribers};
 use crate::service::peer_queries::PeerQuery;
 use domain::model::address;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Publisher, Stamp};
+use domain::naming::{Publisher, Timestamp};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{NamingClientInfo, NamingWatcher};
@@ -67,7 +67,7 @@ impl Subscribers {
         let mut ids: BTreeSet<String> = watchers.map(|watcher| watcher.client.id.to_string()).collect();
         ids.extend(
             self.udp_push
-                .targets(clock::now())
+                .subscriber_addresses(clock::now())
                 .iter()
                 .map(|target| heartbeat_client_id(target.ip(), target.port())),
         );
@@ -228,14 +228,14 @@ impl Subscribers {
     }
 
     fn is_udp_subscriber(&self, id: &str) -> bool {
-        let targets = self.udp_push.targets(clock::now());
+        let targets = self.udp_push.subscriber_addresses(clock::now());
         targets
             .iter()
             .any(|target| heartbeat_client_id(target.ip(), target.port()) == id)
     }
 
-    fn find_published_instances(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Stamp)> {
-        let mut found: Vec<(ServiceKey, Endpoint, Stamp)> = Vec::new();
+    fn find_published_instances(&self, id: &str) -> Vec<(ServiceKey, Endpoint, Timestamp)> {
+        let mut found: Vec<(ServiceKey, Endpoint, Timestamp)> = Vec::new();
         self.registry.scan_all(|registry, service| {
             for (endpoint, publisher, since) in registry.publishers(service) {
                 let is_known = found

@@ -294,7 +294,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// There is no such listed service.
-    pub fn require_description(&self, service: &ServiceKey) -> Result<ServiceDescription> {
+    pub fn describe_or_not_found(&self, service: &ServiceKey) -> Result<ServiceDescription> {
         self.describe(service).ok_or_else(|| Error::Naming {
             refusal: NamingRejection::NoService,
             text: format!(

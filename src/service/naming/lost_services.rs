@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
 use crate::service::clients::Clients;
-use crate::service::peer_queries::{NamedService, PeerQuery};
+use crate::service::peer_queries::{QueriedService, PeerQuery};
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
@@ -54,7 +54,7 @@ pub struct LostService {
 
 /// Why a service that had lost all instances is no longer reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum LossResolution {
+pub enum OutageResolution {
     /// The service has an instance again.
     Recovered,
     /// An operator dismissed the lost service.
@@ -63,11 +63,11 @@ pub enum LossResolution {
 
 /// A period during which a service had lost all its instances.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ServiceLoss {
+pub struct ServiceOutage {
     /// The service, and when it was lost.
     pub lost: LostService,
     /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
-    pub end: Option<(i64, LossResolution)>,
+    pub end: Option<(i64, OutageResolution)>,
 }
 
 /// The list of services that have lost all instances, without locking or I/O.
@@ -80,7 +80,7 @@ struct LostServiceList {
     numbers: HashMap<ServiceKey, u64>,
     /// Services that recovered or were dismissed, in chronological order. At most [`SERVICES_MAX`]; the
     /// oldest are dropped.
-    ended: VecDeque<ServiceLoss>,
+    ended: VecDeque<ServiceOutage>,
 }
 
 impl LostServiceList {
@@ -112,7 +112,7 @@ impl LostServiceList {
 
     /// Removes a service that has recovered or was dismissed. A service that recovers immediately was never
     /// shown as lost.
-    fn resolve_loss(&mut self, service: &ServiceKey, now_ms: i64, how: LossResolution) {
+    fn resolve_outage(&mut self, service: &ServiceKey, now_ms: i64, how: OutageResolution) {
         let number = self.numbers.remove(service);
         let lost = number.and_then(|number| self.services.remove(&number));
         let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
@@ -123,12 +123,12 @@ impl LostServiceList {
             self.ended.pop_front();
         }
         let end = Some((now_ms, how));
-        self.ended.push_back(ServiceLoss { lost, end });
+        self.ended.push_back(ServiceOutage { lost, end });
     }
 
     /// Lost-service events since the given time (at most one day ago), including resolved ones, newest first.
-    fn losses_since(&self, from_ms: i64, now_ms: i64) -> Vec<ServiceLoss> {
-        let open = self.unrecovered_services(now_ms).map(|lost| ServiceLoss {
+    fn outages_since(&self, from_ms: i64, now_ms: i64) -> Vec<ServiceOutage> {
+        let open = self.unrecovered_services(now_ms).map(|lost| ServiceOutage {
             lost: lost.clone(),
             end: None,
         });
@@ -146,7 +146,7 @@ impl LostServiceList {
         latest_first.filter(move |lost| shown.contains(&lost.at_ms))
     }
 
-    fn set_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
+    fn set_outage_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
         let number = self.numbers.get(service);
         if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
             (lost.subscribers, lost.configs) = (Some(count), configs);
@@ -178,7 +178,7 @@ impl LostServices {
                 }
                 RegistryEvent::Appeared(service) => {
                     self.lock()
-                        .resolve_loss(service, clock::wall_ms(), LossResolution::Recovered);
+                        .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
                 }
                 _ => {}
             }
@@ -206,8 +206,8 @@ impl LostServices {
 
     /// Lost-service events since the given time that the caller may see, newest first, including resolved
     /// ones. Limited to one day and `LOSSES_MAX`.
-    pub fn losses_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceLoss> {
-        let mut all = self.lock().losses_since(from_ms, clock::wall_ms());
+    pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
+        let mut all = self.lock().outages_since(from_ms, clock::wall_ms());
         all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
         all.truncate(LOSSES_MAX);
         all
@@ -223,7 +223,7 @@ impl LostServices {
     /// Removes a service from the lost-service list of this node.
     pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
         self.lock()
-            .resolve_loss(service, clock::wall_ms(), LossResolution::Dismissed);
+            .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
     }
 
     fn lock(&self) -> MutexGuard<'_, LostServiceList> {
@@ -236,7 +236,7 @@ impl Subscribers {
     pub async fn dismiss_lost_service(&self, service: &ServiceKey) {
         self.lost.dismiss(service);
         self.peers
-            .broadcast(&PeerQuery::DismissLost(NamedService::from_key(service)))
+            .broadcast(&PeerQuery::DismissLost(QueriedService::from_key(service)))
             .await;
     }
 
@@ -244,7 +244,7 @@ impl Subscribers {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
-    pub async fn collect_loss_details(&self, clients: &Clients) {
+    pub async fn collect_outage_details(&self, clients: &Clients) {
         loop {
             self.lost.changed.notified().await;
             tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
@@ -253,7 +253,7 @@ impl Subscribers {
                 let configs = clients
                     .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
                     .await;
-                self.lost.lock().set_details(&lost.service, count, configs);
+                self.lost.lock().set_outage_details(&lost.service, count, configs);
             }
         }
     }
@@ -311,19 +311,19 @@ mod tests {
         for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
             list.add(service(name), last_endpoint(), at_ms);
         }
-        list.resolve_loss(&service("quick"), 21, LossResolution::Recovered);
-        list.resolve_loss(&service("a"), RECONNECT_GRACE_MS, LossResolution::Recovered);
-        list.resolve_loss(&service("b"), 10 + RECONNECT_GRACE_MS, LossResolution::Dismissed);
+        list.resolve_outage(&service("quick"), 21, OutageResolution::Recovered);
+        list.resolve_outage(&service("a"), RECONNECT_GRACE_MS, OutageResolution::Recovered);
+        list.resolve_outage(&service("b"), 10 + RECONNECT_GRACE_MS, OutageResolution::Dismissed);
         let told = |from_ms, now_ms| -> Vec<_> {
-            let all = list.losses_since(from_ms, now_ms).into_iter();
+            let all = list.outages_since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
                 .collect()
         };
         let (b, d) = (
-            ("b".to_owned(), Some(LossResolution::Dismissed)),
+            ("b".to_owned(), Some(OutageResolution::Dismissed)),
             ("d".to_owned(), None),
         );
-        let a = ("a".to_owned(), Some(LossResolution::Recovered));
+        let a = ("a".to_owned(), Some(OutageResolution::Recovered));
         assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
         assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
         assert_eq!(told(0, 20 + RETENTION_MS), [d]);
@@ -349,8 +349,8 @@ mod tests {
     fn subscribers_are_counted_once_per_outage() {
         let mut list = LostServiceList::default();
         list.add(service("a"), last_endpoint(), 0);
-        list.set_details(&service("a"), 12, Vec::new());
-        list.set_details(&service("gone"), 1, Vec::new());
+        list.set_outage_details(&service("a"), 12, Vec::new());
+        list.set_outage_details(&service("gone"), 1, Vec::new());
         let counts = |list: &LostServiceList| -> Vec<_> {
             let shown = list.unrecovered_services(RECONNECT_GRACE_MS);
             shown.map(|lost| lost.subscribers).collect()
@@ -385,14 +385,14 @@ mod tests {
                 .add(service(&number.to_string()), last_endpoint(), longer_ago);
         }
         let (latest, count) =
-            lost.list_visible(&VisibilityFilter::everything(), &[NamespaceId::default()], |_| {
+            lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
                 true
             });
         assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
         assert_eq!(latest[0].service, service("22"));
         let is_oldest = |name: &ServiceKey| *name == service("0");
         let (found, count) = lost.list_visible(
-            &VisibilityFilter::everything(),
+            &VisibilityFilter::allow_all(),
             &[NamespaceId::default()],
             is_oldest,
         );

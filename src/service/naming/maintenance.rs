@@ -15,7 +15,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// The Raft write fails; some instances may have been changed.
-    pub async fn enable_instances(
+    pub async fn set_instances_enabled(
         &self,
         chosen: Vec<(ServiceKey, Endpoint)>,
         enabled: bool,

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::ServiceRegistry;
 use super::subscribers::Subscribers;
 use super::switches::ServerStatus;
-use engine::metrics::{Page, names, process};
+use engine::metrics::{MetricsWriter, names, process};
 
 /// `/v1/ns/operator/metrics?onlyStatus=false`. Fields and names are those of Nacos 2.5.
 #[derive(Debug, Serialize)]
@@ -47,7 +47,7 @@ impl Subscribers {
         let (services, instances, connections, kept, own) =
             self.registry.discovery.with_registry(|registry, _| {
                 let (connections, kept) = registry.connection_counts();
-                let own = registry.own_record_count();
+                let own = registry.local_record_count();
                 let (services, instances) = (registry.listed_service_count(), registry.instance_count());
                 (services, instances, connections, kept, own)
             });
@@ -85,7 +85,7 @@ impl Subscribers {
     }
 
     /// Adds the metrics of the registry.
-    pub(in crate::service) fn render_naming_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_naming_metrics(&self, page: &mut MetricsWriter) {
         let (services, instances) = self
             .registry
             .discovery

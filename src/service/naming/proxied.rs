@@ -106,7 +106,7 @@ impl ProxiedClients {
         for id in connections {
             while self
                 .discovery
-                .update(|registry, now_ms| registry.release_retained_batch(now_ms, id))
+                .update(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, id))
             {}
         }
     }

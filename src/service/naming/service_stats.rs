@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::subscribers::Subscribers;
-use crate::service::peer_queries::{NamedService, PeerQuery};
+use crate::service::peer_queries::{QueriedService, PeerQuery};
 use domain::model::ServiceKey;
 use engine::clock;
 
@@ -26,7 +26,7 @@ impl Subscribers {
     /// Statistics of these services, in the same order. Subscribers are counted on all connected nodes.
     pub async fn service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let mut notes = self.local_service_stats(services);
-        let question = PeerQuery::ServiceNotes(services.iter().map(NamedService::from_key).collect());
+        let question = PeerQuery::ServiceNotes(services.iter().map(QueriedService::from_key).collect());
         for response in self.peers.query_connected::<Vec<ServiceStats>>(&question).await {
             for (note, other) in notes.iter_mut().zip(response) {
                 note.subscribers += other.subscribers;

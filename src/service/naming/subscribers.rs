@@ -182,7 +182,7 @@ impl Subscribers {
 
     /// Statistics of pushes over gRPC and UDP. With `reset`, the average and maximum times are reset.
     pub fn push_stats(&self, reset: bool) -> PushStatistics {
-        self.naming_push.metrics.state(reset)
+        self.naming_push.metrics.statistics(reset)
     }
 
     /// Number of subscriptions on this node.

@@ -355,7 +355,7 @@ impl SwitchStore {
     /// published last.
     fn publish(&self, values: &SwitchOverrides) {
         let switches = values.switches();
-        self.discovery.set_expiry(switches.health_check_enabled);
+        self.discovery.set_expiry_enabled(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
     }
 

@@ -127,7 +127,7 @@ impl Subscribers {
             let now = clock::now();
             if now >= sweeps_at {
                 sweeps_at = now + SWEEP_INTERVAL;
-                push.sweep(now);
+                push.remove_expired(now);
             }
             sender.send_due(now).await;
         }

@@ -10,7 +10,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
+    pub fn consumer_view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
         self.check_service_readable(service)?;
         let view = self
             .discovery

@@ -18,9 +18,9 @@ use tokio::time::Instant;
 use super::client::NamingClient;
 use super::subscribers::Subscribers;
 use domain::model::ServiceKey;
-use domain::naming::Stamp;
+use domain::naming::Timestamp;
 use engine::clock;
-use engine::push::{ItemSelection, MarkedItems, Outbox, PushRetryPolicy, RunningPushes, WatcherTask};
+use engine::push::{ItemSelection, DirtyItems, Outbox, PushRetryPolicy, InFlightPushes, WatcherTask};
 use engine::shared_json::SharedJson;
 
 /// Sends messages to a client.
@@ -44,7 +44,7 @@ const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 struct InFlightPush {
     subject: WatcherTask,
     /// Version of the instance list that the push contains.
-    state: Stamp,
+    state: Timestamp,
     at: Instant,
     bytes: usize,
 }
@@ -52,7 +52,7 @@ struct InFlightPush {
 /// Pushes in flight and their total size.
 #[derive(Default)]
 struct UnacknowledgedPushes {
-    pushes: RunningPushes<InFlightPush>,
+    pushes: InFlightPushes<InFlightPush>,
     bytes: usize,
 }
 
@@ -75,15 +75,15 @@ impl Subscribers {
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Changes that were not sent are lost.
-    pub async fn serve(&self, client: &NamingClient, pusher: &impl NamingPusher) {
+    pub async fn run_push_loop(&self, client: &NamingClient, pusher: &impl NamingPusher) {
         let may_push = || self.registry.switches().push_enabled;
-        serve(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
+        run_push_loop(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
     }
 }
 
 /// Pushes service changes to a client. While `may_push` returns false, an operator has disabled pushes;
 /// afterwards the client gets the current lists.
-async fn serve(
+async fn run_push_loop(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     retried: &AtomicU64,
@@ -150,7 +150,7 @@ fn send_due_pushes(
             WatcherTask::LivenessCheck => {
                 let sent = InFlightPush {
                     subject,
-                    state: Stamp::default(),
+                    state: Timestamp::default(),
                     at,
                     bytes: 0,
                 };
@@ -193,7 +193,7 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
         (WatcherTask::Service(service), true) => {
             let cost = now.saturating_duration_since(at);
             client.metrics().record_ack(cost);
-            client.record_known_state(service, state);
+            client.record_known_version(service, state);
             outbox.on_ack(&subject);
         }
         (WatcherTask::Service(service), false) => {
@@ -209,14 +209,14 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
 }
 
 /// Adds changed services to the client's push queue.
-fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
+fn enqueue_changes(client: &NamingClient, due: DirtyItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
     // Changes for naming clients always name individual services, never "all".
     let ItemSelection::Some(subjects) = due.selection else {
         return;
     };
     for subject in subjects {
         match &subject {
-            WatcherTask::LivenessCheck => outbox.mark_pending(subject, due.since),
+            WatcherTask::LivenessCheck => outbox.enqueue(subject, due.since),
             WatcherTask::Service(service) => enqueue_service(client, service.clone(), due.since, outbox),
         }
     }
@@ -230,9 +230,9 @@ fn enqueue_service(
 ) {
     match client.earliest_push_time(&service) {
         Some(at) if at > clock::now() => {
-            outbox.mark_pending_after_delay(WatcherTask::Service(service), since, at)
+            outbox.enqueue_delayed(WatcherTask::Service(service), since, at)
         }
-        Some(_) => outbox.mark_pending(WatcherTask::Service(service), since),
+        Some(_) => outbox.enqueue(WatcherTask::Service(service), since),
         None => {}
     }
 }

@@ -67,7 +67,7 @@ pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<Wal
         sleep(interval).await;
         let may_clear = proposals.log.consensus().status().leads()
             && proposals.state.has_feature(Feature::ProposalChecks);
-        if may_clear && let Some(now_ms) = wall_clock.stable_now_ms(interval) {
+        if may_clear && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
             clearing.record_result(proposals.clean_up_old_proposals(now_ms).await);
         }
     }
@@ -116,7 +116,7 @@ impl Proposals {
             // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
             // would be irreversible.
             let is_in_doubt =
-                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.settled_now_ms().is_none();
+                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.now_ms_if_no_recent_jump().is_none();
             if !is_in_doubt && !proposal.has_common_target(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
@@ -176,7 +176,7 @@ impl Proposals {
 
     async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {
         for edit in self
-            .read_tables(move |state| state.proposal_cleanup_edits(now_ms))
+            .read_storage(move |state| state.proposal_cleanup_edits(now_ms))
             .await?
         {
             self.edit_unless_changed(edit).await?;

@@ -58,7 +58,7 @@ impl Proposals {
     /// Reading from storage fails.
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
         let (access, caller) = (Arc::clone(&self.access), caller.clone());
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             let mut found = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
                 None => state.proposals()?,
@@ -87,7 +87,7 @@ impl Proposals {
     /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
     /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
-        let found = self.read_tables(move |state| {
+        let found = self.read_storage(move |state| {
             let now_ms = clock::wall_ms();
             let shown = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
             let Some(shown) = shown.first() else {
@@ -106,9 +106,9 @@ impl Proposals {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
         check_proposal_permission(&self.access, caller, &proposal, Action::Read)?;
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             let _turn = turn;
-            state.review_contents(&proposal)
+            state.contents_for_review(&proposal)
         })
         .await
     }
@@ -145,7 +145,7 @@ impl Proposals {
                 .map(|rule| rule.to_stored_form(has_checks))
                 .collect();
         }
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             Ok(ApprovalRulesView {
                 rules,
                 programs: automated_writers(state, &namespace)?,
@@ -185,7 +185,7 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     state.for_each_audit_row(None, |_, record| {
         rows += 1;
         let is_about_it =
-            Record::parse_proposal_number(&record.target).is_some_and(|(id, _)| id == proposal.id);
+            Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
             "proposal.open" if is_about_it => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}

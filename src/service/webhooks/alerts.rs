@@ -36,13 +36,13 @@ pub(in crate::service) struct Alert {
 
 impl Alert {
     /// The key by which alerts are deduplicated; it does not include the reason.
-    fn identity(&self) -> (WebhookEventKind, &str) {
+    fn dedup_key(&self) -> (WebhookEventKind, &str) {
         (self.kind, &self.target)
     }
 
     /// Priority when alerts must be dropped because of a size limit; lower ranks are kept first. Service and
     /// login alerts rank last, because clients can trigger any number of them.
-    fn rank(&self) -> u8 {
+    fn priority_rank(&self) -> u8 {
         match self.kind {
             WebhookEventKind::Node => 0,
             WebhookEventKind::Backup | WebhookEventKind::Proxy => 1,
@@ -114,15 +114,15 @@ impl HookAlerts {
             .active
             .iter()
             .chain(&found.unreachable)
-            .map(Alert::identity)
+            .map(Alert::dedup_key)
             .collect();
         let is_over = |trouble: &Alert| match trouble.kind {
             WebhookEventKind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
-            _ => !going_on.contains(&trouble.identity()),
+            _ => !going_on.contains(&trouble.dedup_key()),
         };
         let (over, known): (BTreeSet<_>, BTreeSet<_>) =
             std::mem::take(&mut self.known).into_iter().partition(is_over);
-        let identities: BTreeSet<_> = known.iter().map(Alert::identity).collect();
+        let identities: BTreeSet<_> = known.iter().map(Alert::dedup_key).collect();
         let is_new = |trouble: &&Alert| {
             let is_wanted = trouble.kind != WebhookEventKind::Service
                 || filter.matches_resource(StoredKind::Service, &trouble.target);
@@ -130,7 +130,7 @@ impl HookAlerts {
                 trouble.kind == WebhookEventKind::Proxy && filter.has_kind(WebhookEventKind::Service);
             (filter.has_kind(trouble.kind) || is_of_services)
                 && is_wanted
-                && !identities.contains(&trouble.identity())
+                && !identities.contains(&trouble.dedup_key())
                 && !is_over(trouble)
         };
         let started: Vec<_> = found.active.iter().filter(is_new).cloned().collect();
@@ -138,7 +138,7 @@ impl HookAlerts {
         self.known.extend(started.iter().cloned());
         if self.known.len() > KNOWN_ALERTS_MAX {
             self.known
-                .retain(|trouble| going_on.contains(&trouble.identity()));
+                .retain(|trouble| going_on.contains(&trouble.dedup_key()));
         }
         // No notice is sent when a login lockout or a proxy failure alert ends.
         let over = over
@@ -149,7 +149,7 @@ impl HookAlerts {
             .chain(started.into_iter().map(|trouble| (trouble, false)));
         self.waiting
             .extend(notices.map(|(trouble, is_over)| AlertNotice { trouble, is_over }));
-        self.waiting.sort_by_key(|notice| notice.trouble.rank());
+        self.waiting.sort_by_key(|notice| notice.trouble.priority_rank());
         let left_out = self.waiting.len().saturating_sub(QUEUED_NOTICES_MAX);
         self.waiting.truncate(QUEUED_NOTICES_MAX);
         left_out as u64
@@ -162,7 +162,7 @@ impl HookAlerts {
             return None;
         }
         let mut ranked: Vec<_> = self.known.iter().collect();
-        ranked.sort_by_key(|problem| problem.rank());
+        ranked.sort_by_key(|problem| problem.priority_rank());
         let mut bytes = 0;
         let fitting = ranked.into_iter().take_while(|problem| {
             bytes += serde_json::json!(problem).to_string().len() + 1;

@@ -13,9 +13,9 @@ use super::Webhooks;
 use super::alerts::{AlertCheckResult, HookAlerts};
 use super::attempts::DeliveryAttempt;
 use super::filter::WebhookFilter;
-use super::hook::{DeliveryPosition, Hook};
+use super::hook::{DeliveryPosition, Webhook};
 use super::message::{self, CHANGES_MAX};
-use super::sender::{ReceiverResponse, Sender};
+use super::sender::{ReceiverResponse, WebhookSender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
 use crate::service::base::failure_log::FailureLog;
@@ -58,16 +58,16 @@ const RESTORE_OFFSET_PER_MS: u64 = 1_000;
 
 /// Delivers the messages of the webhook with this ID whenever this node is the leader. Runs until its task is
 /// cancelled.
-pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
-    let mut delivery: Option<Delivery> = None;
+pub async fn run_delivery_loop(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
+    let mut delivery: Option<WebhookDeliveryState> = None;
     let failures = FailureLog::new("reading the audit log or storing the delivery position for a webhook");
     loop {
         webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
         sleep(POLL_INTERVAL).await;
         let stepped = async {
-            delivery = Delivery::reuse_or_create(&webhooks, number, delivery.take())?;
+            delivery = WebhookDeliveryState::reuse_or_create(&webhooks, number, delivery.take())?;
             match &mut delivery {
-                Some(delivery) => delivery.step(&webhooks, &registry).await,
+                Some(delivery) => delivery.poll_and_send(&webhooks, &registry).await,
                 None => Ok(()),
             }
         };
@@ -80,7 +80,7 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
 }
 
 /// The audit log rows that match a webhook's filter.
-fn selected_rows(
+fn matching_audit_rows(
     state: &Reader,
     filter: &WebhookFilter,
     rows: Vec<(u64, Record)>,
@@ -94,15 +94,15 @@ fn selected_rows(
     };
     let mut selected = Vec::new();
     for (number, record) in rows {
-        selected.extend(filter.select(record, proposed)?.map(|record| (number, record)));
+        selected.extend(filter.filter_audit_row(record, proposed)?.map(|record| (number, record)));
     }
     Ok(selected)
 }
 
-struct Delivery {
+struct WebhookDeliveryState {
     number: u32,
-    hook: Hook,
-    sender: Sender,
+    hook: Webhook,
+    sender: WebhookSender,
     progress: DeliveryPosition,
     /// The delivery position as last stored in the Raft log.
     stored: DeliveryPosition,
@@ -134,14 +134,14 @@ struct PendingBatch {
     since: Instant,
 }
 
-impl Delivery {
+impl WebhookDeliveryState {
     /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
     /// `None` if the webhook is disabled or this node is not the leader.
     fn reuse_or_create(
         webhooks: &Webhooks,
         number: u32,
-        before: Option<Delivery>,
-    ) -> Result<Option<Delivery>> {
+        before: Option<WebhookDeliveryState>,
+    ) -> Result<Option<WebhookDeliveryState>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
@@ -151,14 +151,14 @@ impl Delivery {
         let progress = webhooks.delivery_position(number)?;
         let before =
             before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
-        Ok(before.or_else(|| Some(Delivery::new(webhooks, number, hook, progress))))
+        Ok(before.or_else(|| Some(WebhookDeliveryState::new(webhooks, number, hook, progress))))
     }
 
-    fn new(webhooks: &Webhooks, number: u32, hook: Hook, progress: DeliveryPosition) -> Delivery {
+    fn new(webhooks: &Webhooks, number: u32, hook: Webhook, progress: DeliveryPosition) -> WebhookDeliveryState {
         let now = clock::now();
-        Delivery {
+        WebhookDeliveryState {
             number,
-            sender: Sender::new(&hook, &webhooks.egress),
+            sender: WebhookSender::new(&hook, &webhooks.egress),
             hook,
             read: progress.next,
             stored: progress.clone(),
@@ -178,7 +178,7 @@ impl Delivery {
         }
     }
 
-    async fn step(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
+    async fn poll_and_send(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         if self.progress.is_stopped {
             return self.store_position_if_due(webhooks).await;
         }
@@ -242,9 +242,9 @@ impl Delivery {
         while self.batch.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
-                let mut rows = state.audit_rows_from_number(from, READ_BATCH_SIZE)?;
+                let mut rows = state.audit_rows_from_id(from, READ_BATCH_SIZE)?;
                 let count = rows.rows.len() as u64;
-                rows.rows = selected_rows(&state, &filter, rows.rows)?;
+                rows.rows = matching_audit_rows(&state, &filter, rows.rows)?;
                 Ok((rows, count, state.restore_time_ms()?))
             };
             let rows = tokio::task::spawn_blocking(read).await;

@@ -59,7 +59,7 @@ pub struct WebhookFilter {
 impl WebhookFilter {
     /// An audit row as it is sent to the webhook; `None` if the filter excludes it. `proposed` returns the
     /// configs of a proposal.
-    pub(super) fn select(
+    pub(super) fn filter_audit_row(
         &self,
         mut record: Record,
         proposed: impl FnOnce(u64) -> Result<Vec<ProposedChange>, ReadError>,
@@ -70,7 +70,7 @@ impl WebhookFilter {
             return Ok(is_told.then_some(record));
         };
         let subject = AuditSubject::from_audit_row(action, &record.target);
-        let kind = match subject.kind.topic() {
+        let kind = match subject.kind.webhook_topic() {
             Some(WebhookTopic::Config) => WebhookEventKind::Config,
             Some(WebhookTopic::Proposal) => WebhookEventKind::Proposal,
             Some(WebhookTopic::Administration) | None => WebhookEventKind::Administration,
@@ -84,7 +84,7 @@ impl WebhookFilter {
         // The audit log row of a proposal names only its first config. The webhook gets the first one that
         // matches its filter.
         let Some((id, rest)) =
-            Record::parse_proposal_number(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
+            Record::parse_proposal_id(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
         else {
             return Ok(None);
         };
@@ -154,7 +154,7 @@ mod tests {
             })
         };
         filter
-            .select(record, proposed)
+            .filter_audit_row(record, proposed)
             .expect("reads")
             .map(|record| record.target)
     }

@@ -22,7 +22,7 @@ const SECRET_BYTES_MAX: usize = 2_048;
 /// A stored webhook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Hook {
+pub struct Webhook {
     /// Random ID that distinguishes the webhook from an earlier one with the same numeric ID.
     pub id: String,
     /// Name of the webhook.
@@ -42,7 +42,7 @@ pub struct Hook {
     pub is_on: bool,
 }
 
-impl Document for Hook {
+impl Document for Webhook {
     type Key = u32;
 
     fn name(number: &u32) -> String {
@@ -52,7 +52,7 @@ impl Document for Hook {
 
 /// A new or changed webhook. Fields that are `None` are left unchanged.
 #[derive(Clone, Debug, Default)]
-pub struct HookChange {
+pub struct WebhookUpdate {
     /// Name of the webhook.
     pub name: Option<String>,
     /// URL of the receiver.
@@ -69,7 +69,7 @@ pub struct HookChange {
     pub is_enabled: Option<bool>,
 }
 
-impl std::fmt::Debug for Hook {
+impl std::fmt::Debug for Webhook {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let host = self.host();
         f.debug_struct("Hook")
@@ -78,7 +78,7 @@ impl std::fmt::Debug for Hook {
     }
 }
 
-impl Hook {
+impl Webhook {
     pub(super) fn host(&self) -> String {
         let uri: Option<Uri> = self.url.parse().ok();
         let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
@@ -114,8 +114,8 @@ impl Hook {
     }
 
     /// Updates the webhook with the fields that are set in the change.
-    pub(super) fn apply_change(&mut self, change: HookChange) -> Result<()> {
-        let HookChange {
+    pub(super) fn apply_change(&mut self, change: WebhookUpdate) -> Result<()> {
+        let WebhookUpdate {
             name,
             url,
             secret,
@@ -222,9 +222,9 @@ mod tests {
     #[test]
     fn blocked_address_is_rejected_when_hook_is_saved() {
         let is_refused = |url: &str, guard: &AddressGuard| {
-            let hook = Hook {
+            let hook = Webhook {
                 url: url.to_owned(),
-                ..Hook::default()
+                ..Webhook::default()
             };
             hook.check_address(guard).is_err()
         };

@@ -140,7 +140,7 @@ impl Language {
         let namespace = subject.namespace.unwrap_or_default();
         match subject.kind {
             StoredKind::Proposal => {
-                let (id, more) = Record::parse_proposal_number(target).unwrap_or_default();
+                let (id, more) = Record::parse_proposal_id(target).unwrap_or_default();
                 let (first, _) = target.rsplit_once(" proposal ").unwrap_or_default();
                 let rules = || self.render(["the approval rules of {0}", "{0} 的审批规则"], &[namespace]);
                 [

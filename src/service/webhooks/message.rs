@@ -120,7 +120,7 @@ pub(super) fn changes_message(
 fn console_link(node: &ThisNode, record: &Record) -> Option<String> {
     let subject = AuditSubject::from_audit_row(Action::from_name(&record.action)?, &record.target);
     let page = match subject.kind {
-        StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_number(&record.target)?.0),
+        StoredKind::Proposal => format!("proposals/{}", Record::parse_proposal_id(&record.target)?.0),
         StoredKind::Config => {
             let (group, data_id) = subject.item?;
             format!("config/{}/{group}/{data_id}/history", subject.namespace?)

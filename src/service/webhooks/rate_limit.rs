@@ -11,7 +11,7 @@ use http::Uri;
 use tokio::time::Instant;
 
 use super::format::Format;
-use super::hook::Hook;
+use super::hook::Webhook;
 
 /// The rate limit window.
 const RATE_WINDOW: Duration = Duration::from_mins(1);
@@ -37,7 +37,7 @@ impl std::fmt::Debug for WebhookRateLimiter {
 
 impl WebhookRateLimiter {
     /// Counts a message if the rate limit allows it. Returns false if it must wait.
-    pub(super) fn try_acquire(&self, hook: &Hook, now: Instant) -> bool {
+    pub(super) fn try_acquire(&self, hook: &Webhook, now: Instant) -> bool {
         let mut all = self.lock_recent_windows(now);
         let sent = all.entry(receiver_key(hook)).or_default();
         let is_free = sent.not_before.is_none() && sent.times.len() < hook.form.messages_per_minute_max();
@@ -46,7 +46,7 @@ impl WebhookRateLimiter {
     }
 
     /// Counts a test message, which is exempt from the limit.
-    pub(super) fn record_test_message(&self, hook: &Hook, now: Instant) {
+    pub(super) fn record_test_message(&self, hook: &Webhook, now: Instant) {
         let mut all = self.lock_recent_windows(now);
         let times = &mut all.entry(receiver_key(hook)).or_default().times;
         if times.len() >= hook.form.messages_per_minute_max() {
@@ -56,7 +56,7 @@ impl WebhookRateLimiter {
     }
 
     /// Pauses all webhooks of a chat bot. Other receivers have no shared limit.
-    pub(super) fn pause(&self, hook: &Hook, now: Instant, pause: Duration) {
+    pub(super) fn pause(&self, hook: &Webhook, now: Instant, pause: Duration) {
         if hook.form != Format::Plain {
             self.lock_recent_windows(now)
                 .entry(receiver_key(hook))
@@ -78,7 +78,7 @@ impl WebhookRateLimiter {
 
 /// The rate limit key of a receiver. DingTalk and WeCom identify a bot by a query parameter, Feishu and Slack by the
 /// path.
-fn receiver_key(hook: &Hook) -> String {
+fn receiver_key(hook: &Webhook) -> String {
     if hook.form == Format::Plain {
         return hook.id.clone();
     }
@@ -100,12 +100,12 @@ fn receiver_key(hook: &Hook) -> String {
 mod tests {
     use super::*;
 
-    fn bot_hook(id: &str, url: &str) -> Hook {
-        Hook {
+    fn bot_hook(id: &str, url: &str) -> Webhook {
+        Webhook {
             id: id.to_owned(),
             url: url.to_owned(),
             form: Format::DingTalk,
-            ..Hook::default()
+            ..Webhook::default()
         }
     }
 

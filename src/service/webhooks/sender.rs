@@ -9,7 +9,7 @@ use http::{HeaderMap, Request, Uri};
 use serde::Serialize;
 
 use super::format::{Format, Payload, SECRET_PREFIX, decode_signing_key, hmac};
-use super::hook::Hook;
+use super::hook::Webhook;
 use super::localization::Language;
 use super::message::Message;
 use client::http::{AddressRule, HttpClient, HttpError, Limits, Route, Url};
@@ -57,7 +57,7 @@ pub struct EgressSettings {
 }
 
 /// Sends the messages of one webhook. Its connection stays open for the next message.
-pub(super) struct Sender {
+pub(super) struct WebhookSender {
     format: Format,
     language: Language,
     secret: String,
@@ -70,12 +70,12 @@ pub(super) struct Sender {
     client: Result<HttpClient, String>,
 }
 
-impl Sender {
-    pub(super) fn new(hook: &Hook, egress: &EgressSettings) -> Sender {
+impl WebhookSender {
+    pub(super) fn new(hook: &Webhook, egress: &EgressSettings) -> WebhookSender {
         let uri: Uri = hook.url.parse().unwrap_or_default();
         // Unlike `path_and_query`, `path` is never empty.
         let query = uri.query().map(|query| format!("?{query}"));
-        Sender {
+        WebhookSender {
             format: hook.form,
             language: hook.language,
             secret: hook.secret.clone(),

@@ -8,15 +8,15 @@ use fjall::{KeyspaceCreateOptions, Readable};
 
 use super::*;
 
-fn open(dir: &Path, has_worker: bool) -> Tree {
+fn open(dir: &Path, has_worker: bool) -> LsmTree {
     let db = builder(dir, has_worker).open().unwrap();
     let options = || KeyspaceCreateOptions::default().max_memtable_size(1_000);
     let keyspace = db.keyspace("data", options).unwrap();
-    Tree::new(db, keyspace)
+    LsmTree::new(db, keyspace)
 }
 
 /// Ingests a sorted run. An empty value removes the row.
-fn store_run(tree: &Tree, rows: &[(&str, &str)]) {
+fn ingest_sorted_run(tree: &LsmTree, rows: &[(&str, &str)]) {
     let mut run = tree.keyspace.start_ingestion().unwrap();
     for (key, value) in rows {
         match *value {
@@ -27,13 +27,13 @@ fn store_run(tree: &Tree, rows: &[(&str, &str)]) {
     run.finish().unwrap();
 }
 
-fn table_files(tree: &Tree) -> Vec<PathBuf> {
+fn table_files(tree: &LsmTree) -> Vec<PathBuf> {
     let mut files = crate::dir::list(&tree.keyspace.path().join("tables")).unwrap();
     files.sort();
     files
 }
 
-fn read_value(tree: &Tree, key: &str) -> Option<String> {
+fn read_value(tree: &LsmTree, key: &str) -> Option<String> {
     let value = tree.keyspace.get(key).unwrap()?;
     Some(String::from_utf8(value.to_vec()).unwrap())
 }
@@ -75,7 +75,7 @@ fn ingestion_flushes_and_overrides_memtable() {
     let tree = open(dir.path(), false);
     tree.keyspace.insert("a", "journal").unwrap();
     tree.keyspace.insert("b", "journal").unwrap();
-    store_run(&tree, &[("a", "run")]);
+    ingest_sorted_run(&tree, &[("a", "run")]);
     assert_eq!((tree.memtable_bytes(), table_files(&tree).len()), (0, 2));
     drop(tree);
     let tree = open(dir.path(), false);
@@ -90,14 +90,14 @@ fn ingestion_creates_sst_with_higher_id_and_timestamp() {
     let started = SystemTime::now() - Duration::from_secs(1);
     for run in 1..=3 {
         let (table, manifest) = (tree.next_table_number(), tree.manifest_number());
-        store_run(&tree, &[("a", "1")]);
+        ingest_sorted_run(&tree, &[("a", "1")]);
         assert!(table_files(&tree).last().unwrap().ends_with(table.to_string()));
         assert!(tree.manifest_number() > manifest);
         assert_eq!(tree.levels().runs, run);
     }
     let levels = tree.levels();
     assert!(levels.run_bytes > 0 && levels.level_bytes == [0; 6]);
-    assert!((started..SystemTime::now()).contains(&levels.unmerged_since.unwrap()));
+    assert!((started..SystemTime::now()).contains(&levels.uncompacted_since.unwrap()));
 }
 
 #[test]
@@ -105,11 +105,11 @@ fn full_compaction_leaves_live_rows_in_last_level() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     let large = "x".repeat(100_000);
-    store_run(&tree, &[("a", &large), ("b", &large)]);
-    store_run(&tree, &[("a", "small"), ("b", "")]);
-    tree.merge_all().unwrap();
+    ingest_sorted_run(&tree, &[("a", &large), ("b", &large)]);
+    ingest_sorted_run(&tree, &[("a", "small"), ("b", "")]);
+    tree.compact_all().unwrap();
     let levels = tree.levels();
-    assert_eq!((levels.runs, levels.unmerged_since), (0, None));
+    assert_eq!((levels.runs, levels.uncompacted_since), (0, None));
     assert!((1..10_000).contains(levels.level_bytes.last().unwrap()));
     assert_eq!(table_files(&tree).len(), 1);
     assert_eq!(
@@ -122,20 +122,20 @@ fn full_compaction_leaves_live_rows_in_last_level() {
 fn failed_compaction_keeps_old_tables_and_can_be_retried() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store_run(&tree, &[("a", "1")]);
-    store_run(&tree, &[("a", "2")]);
+    ingest_sorted_run(&tree, &[("a", "1")]);
+    ingest_sorted_run(&tree, &[("a", "2")]);
     let obstacle = tree
         .keyspace
         .path()
         .join(format!("v{}", tree.manifest_number() + 1));
     fs::create_dir(&obstacle).unwrap();
-    tree.merge_all().unwrap_err();
+    tree.compact_all().unwrap_err();
     assert_eq!(
         (tree.levels().runs, read_value(&tree, "a").unwrap()),
         (2, "2".into())
     );
     fs::remove_dir(&obstacle).unwrap();
-    tree.merge_all().unwrap();
+    tree.compact_all().unwrap();
     assert_eq!(
         (tree.levels().runs, read_value(&tree, "a").unwrap()),
         (0, "2".into())
@@ -146,13 +146,13 @@ fn failed_compaction_keeps_old_tables_and_can_be_retried() {
 fn leveled_strategy_compacts_runs_at_threshold() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store_run(&tree, &[("a", "1")]);
-    store_run(&tree, &[("a", "2")]);
+    ingest_sorted_run(&tree, &[("a", "1")]);
+    ingest_sorted_run(&tree, &[("a", "2")]);
     let manifest = tree.manifest_number();
-    tree.merge_leveled(3).unwrap();
+    tree.compact_leveled(3).unwrap();
     assert_eq!(tree.manifest_number(), manifest);
-    store_run(&tree, &[("a", "3")]);
-    tree.merge_leveled(3).unwrap();
+    ingest_sorted_run(&tree, &[("a", "3")]);
+    tree.compact_leveled(3).unwrap();
     assert_eq!(
         (tree.levels().runs, read_value(&tree, "a").unwrap()),
         (0, "3".into())
@@ -164,7 +164,7 @@ fn only_entire_tables_are_dropped_and_newest_is_kept() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
     for keys in [["a", "b"], ["c", "d"], ["e", "f"]] {
-        store_run(&tree, &keys.map(|key| (key, "1")));
+        ingest_sorted_run(&tree, &keys.map(|key| (key, "1")));
     }
     tree.drop_tables_below_key(b"d").unwrap();
     assert_eq!(table_files(&tree).len(), 2);
@@ -183,10 +183,10 @@ fn only_entire_tables_are_dropped_and_newest_is_kept() {
 fn replaced_tables_are_kept_until_last_snapshot_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let tree = open(dir.path(), false);
-    store_run(&tree, &[("a", "1")]);
+    ingest_sorted_run(&tree, &[("a", "1")]);
     let snapshot = tree.snapshot();
-    store_run(&tree, &[("a", "2")]);
-    tree.merge_all().unwrap();
+    ingest_sorted_run(&tree, &[("a", "2")]);
+    tree.compact_all().unwrap();
     assert_eq!(
         snapshot.get(&tree.keyspace, "a").unwrap().unwrap(),
         "1".as_bytes()
@@ -204,7 +204,7 @@ fn manifest_supports_maximum_run_count() {
         .unwrap();
     let tree = open(dir.path(), false);
     for run in 0..RUNS_LISTED_MAX {
-        store_run(&tree, &[("a", &run.to_string())]);
+        ingest_sorted_run(&tree, &[("a", &run.to_string())]);
     }
     drop(tree);
     assert_eq!(open(dir.path(), false).levels().runs, RUNS_LISTED_MAX);

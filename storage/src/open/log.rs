@@ -93,7 +93,7 @@ impl OpenContext {
             (Err(error), _) => return Err(error.into()),
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
-        let chain = self.read_chain(&wal, base.base, damage.as_deref())?;
+        let chain = self.scan_and_verify_entries(&wal, base.base, damage.as_deref())?;
         Ok(RecoveredLog {
             wal,
             hard,
@@ -106,8 +106,8 @@ impl OpenContext {
 
     /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
     /// corruption explains it.
-    fn read_chain(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<LogScan, StorageError> {
-        let mut chain = wal.read_chain(base, self.mark.synced.id.index);
+    fn scan_and_verify_entries(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<LogScan, StorageError> {
+        let mut chain = wal.scan_and_verify_entries(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
             let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
             chain.break_reason = Some(damage.to_owned());
@@ -136,15 +136,15 @@ impl OpenContext {
         let wal = self.data_dir.paths.wal();
         let scan = journal::scan_journals(&wal, DatabaseKind::Wal)?;
         if !scan.other_corruption.is_empty() {
-            self.fail_if_corrupt_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
+            self.reject_corruption_if_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
-            self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
+            self.record_possible_data_loss(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
             // A crash can corrupt the log or the log checkpoint file, but not both. So a crash alone cannot explain
             // this corruption.
-            self.mark_suspect(
+            self.record_possible_data_loss(
                 "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
                     .to_owned(),
             )?;
@@ -188,8 +188,8 @@ impl OpenContext {
 
     fn replace_log(&mut self, reason: String) -> Result<RecoveredLog, OpenError> {
         let text = format!("the Raft log is unusable: {reason}");
-        self.fail_if_corrupt_only_voter(&text)?;
-        self.mark_suspect(text)?;
+        self.reject_corruption_if_only_voter(&text)?;
+        self.record_possible_data_loss(text)?;
         let path = self.data_dir.paths.wal();
         if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &path)? {
             self.findings.push(RecoveryFinding::LogMoved { reason, moved });
@@ -223,7 +223,7 @@ impl OpenContext {
         {
             return Ok(());
         }
-        let chain = self.read_chain(&log.wal, applied, log.damage.as_deref())?;
+        let chain = self.scan_and_verify_entries(&log.wal, applied, log.damage.as_deref())?;
         if chain.break_reason.is_none() {
             log.base = CompactionRecord {
                 base: applied,
@@ -235,7 +235,7 @@ impl OpenContext {
     }
 
     /// Takes the memberships from the log, and checks that its checksum chain reaches its last key.
-    pub(super) fn check_chain(&mut self, log: &RecoveredLog) -> Result<(), OpenError> {
+    pub(super) fn check_log_continuity(&mut self, log: &RecoveredLog) -> Result<(), OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         memberships.extend(log.chain.memberships.iter().cloned());
         if !memberships.is_empty() {
@@ -247,9 +247,9 @@ impl OpenContext {
         };
         let text = format!("the log is incomplete: {reason}");
         if log.damage.is_some() {
-            self.fail_if_corrupt_only_voter(&text)?;
+            self.reject_corruption_if_only_voter(&text)?;
         }
-        self.mark_suspect(text)
+        self.record_possible_data_loss(text)
     }
 
     /// Checks that the log contains all entries up to the recorded fsync position.
@@ -273,7 +273,7 @@ impl OpenContext {
             return Ok(());
         }
         let end = log.last().id;
-        self.mark_suspect(format!(
+        self.record_possible_data_loss(format!(
             "the log was synced up to entry {} of term {}, but that entry is missing and the log now ends at entry \
              {} of term {}",
             synced.id.index, synced.id.term, end.index, end.term

@@ -89,7 +89,7 @@ impl OpenContext {
             Ok(tables) => tables,
             Err(reason) => self.replace_state(log, reason)?,
         };
-        let tables = self.finish_install(log, tables)?;
+        let tables = self.finish_snapshot_install(log, tables)?;
         self.reconcile_with_log(log, tables)
     }
 
@@ -105,8 +105,8 @@ impl OpenContext {
             let text = format!(
                 "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
             );
-            self.fail_if_corrupt_only_voter(&text)?;
-            self.mark_suspect(text)?;
+            self.reject_corruption_if_only_voter(&text)?;
+            self.record_possible_data_loss(text)?;
             log.plan_reset(LogBase::default(), self.newest_membership());
         }
         if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
@@ -133,7 +133,7 @@ impl OpenContext {
     }
 
     /// Completes a snapshot installation that was interrupted by a crash.
-    fn finish_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
+    fn finish_snapshot_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);
         };
@@ -168,7 +168,7 @@ impl OpenContext {
         match log.position_at_index(applied.id.index)? {
             Some(found) if found == applied => Ok(tables),
             Some(_) => {
-                self.mark_suspect(format!(
+                self.record_possible_data_loss(format!(
                     "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
@@ -181,7 +181,7 @@ impl OpenContext {
             }
             None => {
                 // The tables contain entries that are missing at the end of the log.
-                self.mark_suspect(format!(
+                self.record_possible_data_loss(format!(
                     "the log ends at entry {}, but the state tables are at entry {}",
                     log.last().id.index,
                     applied.id.index
@@ -207,7 +207,7 @@ impl OpenContext {
             return Ok(tables);
         }
         let applied = tables.applied_position();
-        self.mark_suspect(format!(
+        self.record_possible_data_loss(format!(
             "the log starts after entry {}, but the state tables are at entry {}, and no snapshot covers the gap",
             log.base.base.id.index, applied.id.index
         ))?;

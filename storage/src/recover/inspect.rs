@@ -7,7 +7,7 @@ use raft::{Configuration, Index, Member, NodeId};
 
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
-use crate::dir::{self, Format, Paths};
+use crate::dir::{self, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
 use crate::mark::{CheckpointSlots, LogCheckpoint};
@@ -18,7 +18,7 @@ use crate::snapshot::SnapshotFile;
 #[derive(Clone, Debug)]
 pub struct Inspection {
     /// Contents of the FORMAT file, if it is readable.
-    pub format: Option<Format>,
+    pub format: Option<FormatFile>,
     /// Contents of the log checkpoint file: the node's identity, vote and last fsynced log position.
     pub slots: CheckpointSlots,
     /// Result of scanning the fjall journal files of the log.
@@ -57,8 +57,8 @@ pub fn inspect(dir: impl AsRef<Path>) -> Result<Inspection, OpenError> {
     }
     let log = journal::scan_journals(&paths.wal(), DatabaseKind::Wal)?;
     let state = journal::scan_journals(&paths.state_dir(), DatabaseKind::State)?;
-    let log_survey = DatabaseScan::with_quick_checks(&paths.wal(), DatabaseKind::Wal)?;
-    let state_survey = DatabaseScan::with_quick_checks(&paths.state_dir(), DatabaseKind::State)?;
+    let log_survey = DatabaseScan::scan_with_quick_checks(&paths.wal(), DatabaseKind::Wal)?;
+    let state_survey = DatabaseScan::scan_with_quick_checks(&paths.state_dir(), DatabaseKind::State)?;
     let (damage, verified) = verify(paths, [&log_survey, &state_survey])?;
     let memberships = membership::load(&paths.members_file())?.unwrap_or_default();
     let node = directory.identity().map_or(NodeId(0), |(node, _, _)| node);

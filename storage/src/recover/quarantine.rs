@@ -110,7 +110,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let (own, last) = (&opened.writer.state, opened.recovered.last);
     // Entries above the commit index of this node may be replaced, as a leader would replace them.
     let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
-    let chain = other.read_chain(base.base, joint);
+    let chain = other.scan_and_verify_entries(base.base, joint);
     if !is_newer(chain.last.id, last) {
         return Ok(last);
     }
@@ -151,7 +151,7 @@ fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     if !source.join("keyspaces").is_dir() {
         return Err("no Raft log found at this path".to_owned());
     }
-    let damage = DatabaseScan::with_quick_checks(source, DatabaseKind::Wal)
+    let damage = DatabaseScan::scan_with_quick_checks(source, DatabaseKind::Wal)
         .map_err(text)?
         .damage;
     let scan = journal::scan_journals(source, DatabaseKind::Wal).map_err(text)?;

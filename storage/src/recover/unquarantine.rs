@@ -103,7 +103,7 @@ pub fn unquarantine(
 /// Most quarantined data is in fact corrupt. A database that can at least be opened is accepted if the operator named
 /// it explicitly.
 fn reject_if_corrupt(source: &Path, database: DatabaseKind, is_named: bool) -> Result<(), OpenError> {
-    let survey = DatabaseScan::with_quick_checks(source, database)?;
+    let survey = DatabaseScan::scan_with_quick_checks(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "the database cannot be opened"),
         true if is_named => return Ok(()),

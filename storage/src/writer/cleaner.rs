@@ -16,15 +16,15 @@ use crate::log::Wal;
 /// removal, and a full volume can delay a deletion.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) struct Cleaner {
+pub(super) struct LogCleaner {
     /// First index of the log.
     first: Arc<AtomicU64>,
     wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<Result<(), StorageError>>>,
 }
 
-impl Cleaner {
-    pub(super) fn start(wal: Wal, base: Index) -> std::io::Result<Cleaner> {
+impl LogCleaner {
+    pub(super) fn start(wal: Wal, base: Index) -> std::io::Result<LogCleaner> {
         let first = Arc::new(AtomicU64::new(base.next().0));
         let (wake, woken) = mpsc::sync_channel(1);
         let newest = Arc::clone(&first);
@@ -39,7 +39,7 @@ impl Cleaner {
         let thread = std::thread::Builder::new()
             .name("log-cleaner".into())
             .spawn(work)?;
-        Ok(Cleaner {
+        Ok(LogCleaner {
             first,
             wake: Some(wake),
             thread: Some(thread),
@@ -62,7 +62,7 @@ impl Cleaner {
     }
 }
 
-impl Drop for Cleaner {
+impl Drop for LogCleaner {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {

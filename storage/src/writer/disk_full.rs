@@ -65,7 +65,7 @@ impl Writer<'_> {
         if let Err(error) = self.state.wal.check_not_poisoned() {
             return self.reopen_if_disk_full(error, 0);
         }
-        if !self.state.wal.has_worker() && self.has_space_to_flush() {
+        if !self.state.wal.has_flush_worker() && self.has_space_to_flush() {
             self.state.wal.reopen(true, &self.state.faults)?;
         }
         Ok(())
@@ -132,7 +132,7 @@ impl Writer<'_> {
         let (space, metrics) = (&self.state.space, &self.state.metrics);
         metrics.free_bytes.store(space.free_bytes(), Relaxed);
         let live = store.live_rows_size();
-        let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
+        let excess = live.map(|live| space.bytes_to_delete(self.state.tables.size_bytes(), live.bytes));
         metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
         metrics
             .excess_index

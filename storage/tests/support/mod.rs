@@ -174,7 +174,7 @@ impl Node {
     }
 
     /// Waits until the log write `token` is durable; `Err` when the writer failed first.
-    pub(crate) fn wait(&self, token: Token) -> Result<(), String> {
+    pub(crate) fn wait_until_persisted(&self, token: Token) -> Result<(), String> {
         loop {
             match self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer") {
                 WriterEvent::Persisted { token: done, .. } if done >= token => return Ok(()),
@@ -198,7 +198,7 @@ impl Node {
 
     pub(crate) fn persist(&mut self, persist: Persist) -> Result<(), String> {
         let token = self.submit(persist);
-        self.wait(token)
+        self.wait_until_persisted(token)
     }
 
     /// Appends commands of `term` and waits for them.
@@ -257,7 +257,7 @@ impl Node {
     }
 
     /// Like `apply_through_index`, but writes through fjall's journal, like the versions without a write buffer.
-    pub(crate) fn apply_journaled_through_index(&self, index: u64) {
+    pub(crate) fn apply_via_fjall_journal(&self, index: u64) {
         let (batch, point) = self.build_apply_batch(index);
         batch.commit_journaled(point).expect("applied");
     }

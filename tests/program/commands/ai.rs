@@ -56,7 +56,7 @@ fn create_sample_resources(dir: &Path, node: &Node) {
 }
 
 /// Returns the state created by [`create_sample_resources`] that must be preserved when prompts and skills are copied.
-fn preserved_state(node: &Node) -> Value {
+fn prompt_and_skill_state(node: &Node) -> Value {
     let prompt = send_request(
         node,
         "GET",
@@ -129,7 +129,7 @@ fn import_and_export_include_prompts_and_skills() {
         };
         assert_eq!(copy_with(&["--dry-run"])["counts"]["created"], 7, "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
-        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
+        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
         send_request(
             copy,
@@ -142,7 +142,7 @@ fn import_and_export_include_prompts_and_skills() {
             1,
             "{command:?}"
         );
-        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
+        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
     }
     let output = run(dir, &["export", "r-nacos", "all.data"]);
     assert!(

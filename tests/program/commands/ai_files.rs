@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
 
-fn write(dir: &Path, file: &str, content: impl AsRef<[u8]>) {
+fn write_file(dir: &Path, file: &str, content: impl AsRef<[u8]>) {
     let path = dir.join(file);
     fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
     fs::write(path, content).expect("a file");
@@ -27,20 +27,20 @@ fn assert_contains_all(text: &str, parts: &[&str]) {
 fn skill_directory_entries_are_pushed_or_reported() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    write(
+    write_file(
         dir,
         "all/a/SKILL.md",
         skill_markdown("a", "metadata:\n  version: \"2.3\"\n"),
     );
-    write(
+    write_file(
         dir,
         "all/more/b/SKILL.md",
         skill_markdown("b", "version: 1.2.0+b7\n"),
     );
-    write(dir, "all/more/c/SKILL.md", skill_markdown("c", ""));
+    write_file(dir, "all/more/c/SKILL.md", skill_markdown("c", ""));
     let kept = ["templates/target/x", ".env.example", "run", "old"];
     for file in kept.iter().chain(&[".env", "../README.md"]) {
-        write(dir, &format!("all/a/{file}"), "x");
+        write_file(dir, &format!("all/a/{file}"), "x");
     }
     fs::set_permissions(dir.join("all/a/run"), fs::Permissions::from_mode(0o755)).expect("a mode");
     let pushed = try_run(dir, &["skill", "push", "all"]);
@@ -96,7 +96,7 @@ fn new_template_keeps_prompt_variables() {
         "POST",
         &format!("/v3/admin/ai/prompt?promptKey=p&version=1.0.0&template=x&variables={variables}"),
     );
-    write(dir, "text", "{{a}}");
+    write_file(dir, "text", "{{a}}");
     run(dir, &["prompt", "put", "p", "text"]);
     let got: Value = serde_json::from_str(&run(dir, &["prompt", "get", "p", "--json"])).expect("JSON");
     assert_eq!(
@@ -117,7 +117,7 @@ fn highest_version_stays_latest_unless_overridden() {
     for (kind, name) in [("mcp", "库存 Service"), ("agent", "desk")] {
         let put = |version: &str, more: &[&str]| {
             let file = json!({"name": name, "version": version, "protocol": "mcp-sse", "url": "http://a/"});
-            write(dir, "file", file.to_string());
+            write_file(dir, "file", file.to_string());
             let output = run(dir, &[&[kind, "put", "file"], more].concat());
             let got: Value = serde_json::from_str(&run(dir, &[kind, "get", name])).expect("JSON");
             format!("{output} serves {}", got["version"])
@@ -138,7 +138,7 @@ fn server_json_round_trips_through_mcp_registry() {
     let file = json!({"name": "example/Notes", "title": "N", "description": "D", "version": "1.0.0", "remotes": remotes});
     // UTF-16 with a byte order mark, as Notepad saves it.
     let utf16 = format!("\u{feff}{file}\r\n");
-    write(
+    write_file(
         dir,
         "server.json",
         utf16
@@ -202,14 +202,14 @@ fn server_json_round_trips_through_mcp_registry() {
         ),
         (reference, "g@@a b"),
     ] {
-        write(
+        write_file(
             dir,
             "wrong",
             format!("{{\"name\": \"a\", \"version\": \"1\",\n{more}}}"),
         );
         assert_contains_all(&run_expecting_failure(dir, &["mcp", "put", "wrong"]), &[output]);
     }
-    write(dir, "wrong", r#"{"mcpServers": {}}"#);
+    write_file(dir, "wrong", r#"{"mcpServers": {}}"#);
     assert_contains_all(
         &run_expecting_failure(dir, &["mcp", "put", "wrong"]),
         &["server list of an MCP client"],
@@ -221,7 +221,7 @@ fn server_json_round_trips_through_mcp_registry() {
 fn agent_card_with_changed_url_is_not_released_with_old_url() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    write(
+    write_file(
         dir,
         "card",
         r#"{"name": "desk", "version": "1.0.0", "url": "http://old/"}"#,
@@ -229,7 +229,7 @@ fn agent_card_with_changed_url_is_not_released_with_old_url() {
     run(dir, &["agent", "put", "card"]);
     let mut card: Value = serde_json::from_str(&run(dir, &["agent", "get", "desk"])).expect("JSON");
     (card["version"], card["url"]) = (json!("1.1.0"), json!("http://new/"));
-    write(dir, "card", card.to_string());
+    write_file(dir, "card", card.to_string());
     assert_contains_all(
         &run_expecting_failure(dir, &["agent", "put", "card"]),
         &["not listed in supportedInterfaces"],

@@ -8,25 +8,25 @@ use super::run::{run, run_expecting_failure, start_node_in_temp_dir, try_run};
 use super::start_node_with_grpc;
 use support::wait::wait_until_blocking;
 
-fn write(dir: &Path, path: &str, content: impl AsRef<[u8]>) {
+fn write_file(dir: &Path, path: &str, content: impl AsRef<[u8]>) {
     let path = dir.join(path);
     fs::create_dir_all(path.parent().expect("a directory")).expect("a directory");
     fs::write(path, content).expect("a file");
 }
 
-fn read(dir: &Path, path: &str) -> String {
+fn read_file(dir: &Path, path: &str) -> String {
     fs::read_to_string(dir.join(path)).expect("a file")
 }
 
 /// Creates a namespace with a config `app.yaml` in the default group.
 fn create_namespace_with_config(dir: &Path, name: &str) {
     run(dir, &["namespace", "add", name]);
-    write(dir, "text", "a: 1\n");
+    write_file(dir, "text", "a: 1\n");
     run(dir, &["config", "put", "app.yaml", "text", "-n", name]);
 }
 
 /// Returns the stdout and stderr of a command, and its exit code.
-fn output_and_code(dir: &Path, arguments: &[&str]) -> (String, Option<i32>) {
+fn output_and_exit_code(dir: &Path, arguments: &[&str]) -> (String, Option<i32>) {
     let output = try_run(dir, arguments);
     let text = [output.stdout, output.stderr].concat();
     (String::from_utf8(text).expect("text"), output.status.code())
@@ -36,10 +36,10 @@ fn output_and_code(dir: &Path, arguments: &[&str]) -> (String, Option<i32>) {
 fn wrong_directory_layout_prunes_nothing() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    write(dir, "flat/app.yaml", "a: 1\n");
-    write(dir, "deep/DEFAULT_GROUP/shop/app.yaml", "a: 1\n");
-    write(dir, "mixed/DEFAULT_GROUP/other.yaml", "a: 1\n");
-    write(dir, "mixed/app.yaml", "a: 1\n");
+    write_file(dir, "flat/app.yaml", "a: 1\n");
+    write_file(dir, "deep/DEFAULT_GROUP/shop/app.yaml", "a: 1\n");
+    write_file(dir, "mixed/DEFAULT_GROUP/other.yaml", "a: 1\n");
+    write_file(dir, "mixed/app.yaml", "a: 1\n");
     fs::create_dir_all(dir.join("empty/DEFAULT_GROUP")).expect("a directory");
     for (shape, named) in [
         ("flat", "app.yaml: not at GROUP/DATA_ID"),
@@ -57,7 +57,7 @@ fn wrong_directory_layout_prunes_nothing() {
             );
         }
         assert_eq!(run(dir, &["config", "get", "app.yaml", "-n", shape]), "a: 1\n");
-        let (reported, code) = output_and_code(dir, &["config", "push", shape, "-n", shape, "--yes"]);
+        let (reported, code) = output_and_exit_code(dir, &["config", "push", shape, "-n", shape, "--yes"]);
         let has_only_misplaced = matches!(shape, "flat" | "deep");
         assert_eq!(code, Some(has_only_misplaced.into()), "{reported}");
         assert!(
@@ -94,9 +94,9 @@ fn missing_namespace_does_not_empty_directory() {
             .contains("namespace pord not found")
     );
     assert!(!dir.join("new").exists());
-    assert_eq!(read(dir, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
+    assert_eq!(read_file(dir, "tree/DEFAULT_GROUP/app.yaml"), "a: 1\n");
     // Pulling a non-empty namespace does delete the files of deleted configs.
-    write(dir, "tree/DEFAULT_GROUP/gone.yaml", "a: 1\n");
+    write_file(dir, "tree/DEFAULT_GROUP/gone.yaml", "a: 1\n");
     let reported = run(dir, &["config", "pull", "tree", "-n", "prod", "--prune", "--yes"]);
     assert!(reported.contains("- DEFAULT_GROUP/gone.yaml"), "{reported}");
     assert!(!dir.join("tree/DEFAULT_GROUP/gone.yaml").exists());
@@ -107,12 +107,12 @@ fn missing_namespace_does_not_empty_directory() {
 fn dry_run_rejects_same_configs_as_push() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    write(dir, "tree/g/app.yaml", "a: 1\n");
+    write_file(dir, "tree/g/app.yaml", "a: 1\n");
     for name in ["app - Copy.yaml", "订单.yaml", "empty.yaml", "caf\u{e9}.yaml"] {
         let content = if name == "empty.yaml" { "\n" } else { "a: 1\n" };
-        write(dir, &format!("tree/g/{name}"), content);
-        let dry = output_and_code(dir, &["config", "push", "tree", "--dry-run"]);
-        let real = output_and_code(dir, &["config", "push", "tree", "--yes"]);
+        write_file(dir, &format!("tree/g/{name}"), content);
+        let dry = output_and_exit_code(dir, &["config", "push", "tree", "--dry-run"]);
+        let real = output_and_exit_code(dir, &["config", "push", "tree", "--yes"]);
         assert_eq!(dry, real);
         assert!(real.1 == Some(1) && real.0.contains(name), "{real:?}");
         assert!(
@@ -145,12 +145,12 @@ fn dry_run_reports_configs_without_write_permission() {
     for (resource, actions) in [("public:*:config/*", "r"), ("public:shop:config/*", "rw")] {
         run(dir, &["permission", "grant", "developers", resource, actions]);
     }
-    write(dir, "tree/shop/app.yaml", "a: 1\n");
+    write_file(dir, "tree/shop/app.yaml", "a: 1\n");
     let url = format!("http://127.0.0.1:{port}");
     let as_ann = ["--url", &url, "--user", "ann", "--password", "battery-staple"];
     let push = [&["config", "push", "tree", "--dry-run"][..], &as_ann].concat();
     assert!(run(dir, &push).contains("+ shop/app.yaml"));
-    write(dir, "tree/pay/app.yaml", "a: 1\n");
+    write_file(dir, "tree/pay/app.yaml", "a: 1\n");
     let reported = run_expecting_failure(dir, &push);
     assert!(
         reported.contains("nothing was changed") && reported.contains("pay/app.yaml: no write permission"),
@@ -172,7 +172,7 @@ fn common_encodings_and_line_endings_are_accepted() {
         ("chinese.yaml", "名: 订单\n".as_bytes()),
     ];
     for (name, bytes) in texts {
-        write(dir, &format!("tree/g/{name}"), bytes);
+        write_file(dir, &format!("tree/g/{name}"), bytes);
     }
     let reported = run(dir, &["config", "push", "tree", "--yes"]);
     assert!(
@@ -202,16 +202,16 @@ fn common_encodings_and_line_endings_are_accepted() {
     }
 
     // Only the line endings differ, as after a checkout on Windows.
-    write(dir, "tree/g/crlf.yaml", "a: 1\nb: 2\n");
+    write_file(dir, "tree/g/crlf.yaml", "a: 1\nb: 2\n");
     let reported = run(dir, &["config", "push", "tree", "--dry-run"]);
     assert!(
         reported.contains("~ g/crlf.yaml (only the line endings differ)"),
         "{reported}"
     );
     run(dir, &["config", "pull", "tree"]);
-    assert_eq!(read(dir, "tree/g/crlf.yaml"), "a: 1\r\nb: 2\r\n");
+    assert_eq!(read_file(dir, "tree/g/crlf.yaml"), "a: 1\r\nb: 2\r\n");
 
-    write(dir, "tree/g/gbk.yaml", b"\xc3\xfb: 1\n");
+    write_file(dir, "tree/g/gbk.yaml", b"\xc3\xfb: 1\n");
     assert!(
         run_expecting_failure(dir, &["config", "push", "tree", "--yes"]).contains("gbk.yaml: invalid UTF-8")
     );
@@ -222,19 +222,19 @@ fn common_encodings_and_line_endings_are_accepted() {
 fn symlinks_are_preserved() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    write(dir, "common.yaml", "a: 1\n");
+    write_file(dir, "common.yaml", "a: 1\n");
     fs::create_dir_all(dir.join("tree/g")).expect("a directory");
     symlink("../../common.yaml", dir.join("tree/g/app.yaml")).expect("a link");
     run(dir, &["config", "push", "tree", "--yes"]);
-    write(dir, "text", "a: 2\n");
+    write_file(dir, "text", "a: 2\n");
     run(dir, &["config", "put", "app.yaml", "text", "-g", "g"]);
-    let (reported, code) = output_and_code(dir, &["config", "pull", "tree"]);
+    let (reported, code) = output_and_exit_code(dir, &["config", "pull", "tree"]);
     assert!(code == Some(1) && reported.contains("! g/app.yaml"), "{reported}");
-    assert_eq!(read(dir, "common.yaml"), "a: 1\n", "others may use it too");
+    assert_eq!(read_file(dir, "common.yaml"), "a: 1\n", "others may use it too");
 
     // A broken symlink does not cause a deletion.
     fs::remove_file(dir.join("common.yaml")).expect("it is there");
-    write(dir, "tree/g/other.yaml", "a: 1\n");
+    write_file(dir, "tree/g/other.yaml", "a: 1\n");
     let reported = run_expecting_failure(dir, &["config", "push", "tree", "--prune", "--yes"]);
     assert!(
         reported.contains("g/app.yaml: broken symbolic link"),

@@ -14,7 +14,7 @@ const SAMPLES_ARCHIVE: &str = concat!(
     "/tests/fixtures/migration/samples.tar.gz"
 );
 
-fn unpack(archive: &Path, into: &Path) {
+fn unpack_fixture(archive: &Path, into: &Path) {
     let unpacked = Command::new("tar")
         .arg("-xzf")
         .arg(archive)
@@ -25,7 +25,7 @@ fn unpack(archive: &Path, into: &Path) {
 }
 
 /// Runs an import or export, and returns its report.
-fn run_for_report(dir: &Path, arguments: &[&str]) -> Value {
+fn run_and_parse_report(dir: &Path, arguments: &[&str]) -> Value {
     let output = try_run(dir, &[arguments, &["--json"]].concat());
     let reported = String::from_utf8_lossy(&output.stderr);
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("rnacos {arguments:?}: {reported}"))
@@ -42,9 +42,9 @@ fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
 fn r_nacos_export_file_is_imported_completely() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack(Path::new(SAMPLES_ARCHIVE), dir);
+    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
     let import = ["import", "r-nacos", "rnacos-transfer.data"];
-    let planned = run_for_report(dir, &[&import[..], &["--dry-run"]].concat());
+    let planned = run_and_parse_report(dir, &[&import[..], &["--dry-run"]].concat());
     assert_eq!(planned["dryRun"], true);
     assert_eq!(
         run(dir, &["config", "ls", "--json"]).trim(),
@@ -52,7 +52,7 @@ fn r_nacos_export_file_is_imported_completely() {
         "a dry run writes"
     );
 
-    let done = run_for_report(dir, &import);
+    let done = run_and_parse_report(dir, &import);
     // This Data ID is rejected, because no Nacos client could request it.
     let rejected = "public/DEFAULT_GROUP/中文.yaml";
     assert_eq!(
@@ -93,7 +93,7 @@ fn r_nacos_export_file_is_imported_completely() {
     let history: Value = serde_json::from_str(&node.send_request("GET", history).body).expect("JSON");
     assert_eq!(history["totalCount"], 3, "two versions of before, and the import");
 
-    let again = run_for_report(dir, &import);
+    let again = run_and_parse_report(dir, &import);
     assert_eq!(
         items_with_outcome(&again, "equal").len(),
         items_with_outcome(&done, "created").len(),
@@ -102,15 +102,15 @@ fn r_nacos_export_file_is_imported_completely() {
     let changed = "/nacos/v1/cs/configs?dataId=application.properties&group=DEFAULT_GROUP&content=mine";
     assert_eq!(node.send_request("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
-    assert_eq!(items_with_outcome(&run_for_report(dir, &import), "kept"), kept);
+    assert_eq!(items_with_outcome(&run_and_parse_report(dir, &import), "kept"), kept);
     // Only the local side has changed since the import, so this is a conflict only if the last-synced state is ignored.
     let import = [&import[..], &["--ignore-base"]].concat();
-    let aborted = run_for_report(dir, &[&import[..], &["--policy", "abort"]].concat());
+    let aborted = run_and_parse_report(dir, &[&import[..], &["--policy", "abort"]].concat());
     assert_eq!(
         (items_with_outcome(&aborted, "kept"), &aborted["dryRun"]),
         (kept.to_vec(), &Value::Bool(true))
     );
-    let overwritten = run_for_report(dir, &[&import[..], &["--policy", "overwrite"]].concat());
+    let overwritten = run_and_parse_report(dir, &[&import[..], &["--policy", "overwrite"]].concat());
     assert_eq!(items_with_outcome(&overwritten, "changed"), kept);
     node.stop();
 }
@@ -119,8 +119,8 @@ fn r_nacos_export_file_is_imported_completely() {
 fn export_in_r_nacos_format_has_all_supported_data() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack(Path::new(SAMPLES_ARCHIVE), dir);
-    run_for_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
+    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
+    run_and_parse_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
     // An item that r-nacos cannot store.
     run(dir, &["role", "add", "auditor", "ci_bot"]);
     run(
@@ -128,7 +128,7 @@ fn export_in_r_nacos_format_has_all_supported_data() {
         &["permission", "grant", "auditor", "public:pay:config/*", "rw"],
     );
     let export = ["export", "r-nacos", "all.data"];
-    let done = run_for_report(dir, &export);
+    let done = run_and_parse_report(dir, &export);
     assert_eq!(
         items_with_outcome(&done, "refused"),
         Vec::<&str>::new(),
@@ -156,7 +156,7 @@ fn export_in_r_nacos_format_has_all_supported_data() {
 
     let (other, second) = start_node_in_temp_dir();
     fs::copy(dir.join("all.data"), other.path().join("all.data")).expect("a file");
-    let arrived = run_for_report(other.path(), &["import", "r-nacos", "all.data"]);
+    let arrived = run_and_parse_report(other.path(), &["import", "r-nacos", "all.data"]);
     assert_eq!(arrived["differing"], serde_json::json!([]));
     assert_eq!(names(&arrived), names(&done), "{arrived:#}");
     let history = |dir: &Path| -> Vec<Value> {
@@ -180,7 +180,7 @@ fn zip_export_and_import_round_trip() {
     fs::write(dir.join("a.yaml"), "a: 1\n").expect("a file");
     run(dir, &["config", "put", "a.yaml", "a.yaml", "-g", "g"]);
     run(dir, &["export", "zip", "all.zip"]);
-    let done = run_for_report(dir, &["import", "zip", "all.zip", "-n", "dev"]);
+    let done = run_and_parse_report(dir, &["import", "zip", "all.zip", "-n", "dev"]);
     assert_eq!(
         items_with_outcome(&done, "created"),
         ["config dev/g/a.yaml", "namespace dev"]

@@ -34,7 +34,7 @@ impl ImportedCluster {
     }
 
     /// Changes configs and instances so that the local and remote registries diverge in every way.
-    fn diverge(&self) {
+    fn make_diverging_changes(&self) {
         let (here, there) = (&self.target, &self.source);
         put_config(here, "a", "here");
         put_config(there, "b", "there");
@@ -83,7 +83,7 @@ fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
         source,
         remote,
     } = &sides;
-    sides.diverge();
+    sides.make_diverging_changes();
     let (before, planned) = (
         registry_state(source),
         target.run_ok(&format!("follow nacos {remote} --dry-run")),
@@ -139,7 +139,7 @@ fn export_and_import_keep_target_only_changes() {
         source,
         remote,
     } = &sides;
-    sides.diverge();
+    sides.make_diverging_changes();
     let exported = target.run_ok(&format!(
         "export nacos {remote} --policy overwrite --prune --without-users"
     ));

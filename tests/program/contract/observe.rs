@@ -97,7 +97,7 @@ impl<'a> ServerFixture<'a> {
         )
     }
 
-    fn ids(&self, line: &str) -> Vec<u64> {
+    fn listed_ids(&self, line: &str) -> Vec<u64> {
         let rows: Vec<Value> = serde_json::from_slice(&self.run(line).stdout).expect("a list");
         let id = |row: &Value| row["id"].as_u64().or_else(|| row["id"].as_str()?.parse().ok());
         rows.iter().filter_map(id).collect()
@@ -107,11 +107,11 @@ impl<'a> ServerFixture<'a> {
     fn expand_case(&self, case: &str, other: &ServerFixture<'_>) -> String {
         let mut line = case.split(" -- ").next().unwrap_or_default().to_owned();
         if line.contains("$PROPOSAL") {
-            let newest = self.ids("config proposals --json").into_iter().max();
+            let newest = self.listed_ids("config proposals --json").into_iter().max();
             line = line.replace("$PROPOSAL", &newest.expect("a proposal").to_string());
         }
         if line.contains("$VERSION") {
-            let oldest = self.ids("config history a.yaml -n prod --json").into_iter().min();
+            let oldest = self.listed_ids("config history a.yaml -n prod --json").into_iter().min();
             line = line.replace("$VERSION", &oldest.expect("a version").to_string());
         }
         line.replace("$OTHER", &format!("http://{}", other.node.http_address()))
@@ -162,7 +162,7 @@ fn output_shape(printed: &str) -> String {
         && !document.is_number()
     {
         let mut fields = BTreeSet::new();
-        add_fields("", &document, &mut fields);
+        collect_json_fields("", &document, &mut fields);
         return format!("json {}", Vec::from_iter(fields).join(" "));
     }
     match first {
@@ -176,17 +176,17 @@ fn output_shape(printed: &str) -> String {
     }
 }
 
-fn add_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
+fn collect_json_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
     let kind = match value {
         Value::Object(object) => {
             return object
                 .iter()
-                .for_each(|(name, value)| add_fields(&format!("{path}.{name}"), value, fields));
+                .for_each(|(name, value)| collect_json_fields(&format!("{path}.{name}"), value, fields));
         }
         Value::Array(items) => {
             items
                 .iter()
-                .for_each(|item| add_fields(&format!("{path}[]"), item, fields));
+                .for_each(|item| collect_json_fields(&format!("{path}[]"), item, fields));
             "list"
         }
         // Many values are null until something has happened, such as the first pass of a registry sync.

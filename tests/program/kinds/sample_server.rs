@@ -10,7 +10,7 @@ use support::accounts::{PASSWORD, admin_token, create_user};
 use support::test_server::TestServer;
 use tempfile::TempDir;
 
-use super::samples::{ExistenceCheck, SampleRequest, sample};
+use super::samples::{ExistenceCheck, SampleRequest, requests_for_kind};
 
 /// The version of the samples that [`SampleServer::create_samples`] writes.
 pub(super) const FIRST_SAMPLE_VERSION: &str = "first";
@@ -79,7 +79,7 @@ impl SampleServer {
                 namespace,
                 version: FIRST_SAMPLE_VERSION,
             };
-            if let Some(write) = sample(kind).write {
+            if let Some(write) = requests_for_kind(kind).write {
                 self.send_sample_request(&self.admin, write, thing)
                     .await
                     .unwrap_or_else(|reason| panic!("{}: {reason:?}", thing.name()));
@@ -192,7 +192,7 @@ impl SampleServer {
             .clone()
     }
 
-    pub(super) async fn count(&self, kind: StoredKind, namespace: &str) -> usize {
+    pub(super) async fn count_objects(&self, kind: StoredKind, namespace: &str) -> usize {
         let path = format!("/v3/console/rnacos/namespaces/holdings?namespaceId={namespace}");
         let counts: std::collections::BTreeMap<StoredKind, usize> =
             serde_json::from_value(self.get_data(&path).await).expect("counts");
@@ -200,12 +200,12 @@ impl SampleServer {
     }
 
     pub(super) async fn has_object(&self, thing: SampleObject<'_>) -> bool {
-        match sample(thing.kind).probe {
+        match requests_for_kind(thing.kind).probe {
             ExistenceCheck::Names(ask) => self
                 .send_sample_request(&self.admin, ask, thing)
                 .await
                 .is_ok_and(|text| text.contains(&thing.name())),
-            ExistenceCheck::Counted => self.count(thing.kind, thing.namespace).await > 0,
+            ExistenceCheck::Counted => self.count_objects(thing.kind, thing.namespace).await > 0,
             ExistenceCheck::None => false,
         }
     }

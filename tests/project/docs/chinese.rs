@@ -9,13 +9,13 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::pages::{anchors, checksum, headings, pages, read, root, task_pages};
+use super::pages::{anchors, checksum, headings, markdown_pages, read, repository_root, guide_and_operations_pages};
 
 /// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages
 /// must be translated.
 fn translations() -> Vec<(String, String)> {
     let sources = ["docs/README.md", "docs/getting-started.md"].map(str::to_owned);
-    let sources = sources.into_iter().chain(task_pages());
+    let sources = sources.into_iter().chain(guide_and_operations_pages());
     let mut all = vec![("README.zh.md".to_owned(), "README.md".to_owned())];
     all.extend(sources.map(|source| (source.replacen("docs/", "docs/zh/", 1), source)));
     all
@@ -29,7 +29,7 @@ fn chinese_pages_match_sources() {
     let mut wrong = Vec::new();
     for (page, source) in translations() {
         // If the Chinese page does not exist, every section is reported as untranslated.
-        let chinese = if root().join(&page).exists() {
+        let chinese = if repository_root().join(&page).exists() {
             read(&page)
         } else {
             String::new()
@@ -50,7 +50,7 @@ fn chinese_pages_match_sources() {
 #[test]
 fn each_chinese_page_links_to_source() {
     let translations = translations();
-    for page in pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
+    for page in markdown_pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
         assert!(
             translations.iter().any(|(known, _)| page == Path::new(known)),
             "{} has no English source",

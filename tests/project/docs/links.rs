@@ -6,14 +6,14 @@ use std::path::Path;
 
 use regex::Regex;
 
-use super::pages::{anchors, headings, pages, read, root, text_files};
+use super::pages::{anchors, headings, markdown_pages, read, repository_root, text_files};
 
 /// External links are not fetched, so that the tests need no network.
 #[test]
 fn links_resolve_to_files_and_headings() {
     let link = Regex::new(r#"\]\(([^)\s]+)\)|(?:src|href)="([^"]+)""#).expect("a pattern");
-    let pages = pages();
-    let canonical = |page: &Path| fs::canonicalize(root().join(page)).expect("a page");
+    let pages = markdown_pages();
+    let canonical = |page: &Path| fs::canonicalize(repository_root().join(page)).expect("a page");
     let anchors: BTreeMap<_, _> = pages
         .iter()
         .map(|(page, text)| (canonical(page), anchors(text)))
@@ -24,8 +24,8 @@ fn links_resolve_to_files_and_headings() {
         for target in targets.filter(|target| !target.contains("://")) {
             let (file, anchor) = target.split_once('#').unwrap_or((target, ""));
             let file = match file {
-                "" => root().join(page),
-                file => root().join(page).with_file_name(file),
+                "" => repository_root().join(page),
+                file => repository_root().join(page).with_file_name(file),
             };
             let is_there = fs::canonicalize(&file).is_ok_and(|file| {
                 anchor.is_empty()
@@ -53,7 +53,7 @@ fn pages_and_headings_cited_in_code_exist() {
         r#""(?<heading>[A-Z][^"]+)" (?:in|of) (?<page>docs/[a-z/-]+\.md)"#,
     ];
     let patterns = patterns.map(|pattern| Regex::new(pattern).expect("a pattern"));
-    let pages = pages();
+    let pages = markdown_pages();
     let (mut checked, mut wrong) = (0, Vec::new());
     for (file, text) in text_files().iter().filter(|(_, text)| text.contains(".md")) {
         let text = line_break.replace_all(text, " ").replace("\\\"", "\"");
@@ -72,18 +72,18 @@ fn pages_and_headings_cited_in_code_exist() {
 #[test]
 fn files_cited_in_pages_exist() {
     let (mut checked, mut wrong) = (0, Vec::new());
-    for page in pages().into_keys() {
+    for page in markdown_pages().into_keys() {
         let text = read(&page);
         for word in text.split('`').skip(1).step_by(2).flat_map(str::split_whitespace) {
             let first = word.split_once('/').map_or("", |(first, _)| first);
             let is_path =
-                !["", ".", "..", "target", "nacos_db"].contains(&first) && root().join(first).is_dir();
+                !["", ".", "..", "target", "nacos_db"].contains(&first) && repository_root().join(first).is_dir();
             // Capital letters and these characters mark a placeholder.
             let is_pattern = word.contains(['*', '{', '<', '$', ':', '…'])
                 || ["NAME", "TARGET"].iter().any(|part| word.contains(part));
             if is_path && !is_pattern {
                 checked += 1;
-                if !root().join(word).exists() {
+                if !repository_root().join(word).exists() {
                     wrong.push(format!("{}: {word}", page.display()));
                 }
             }
@@ -99,7 +99,7 @@ fn abbreviated_source_paths_in_pages_exist() {
     let short = Regex::new(r"`(\w+/[\w/]+\.rs)`").expect("a pattern");
     let files = text_files();
     let mut wrong = Vec::new();
-    for (page, text) in pages() {
+    for (page, text) in markdown_pages() {
         for (_, [end]) in short.captures_iter(&text).map(|found| found.extract()) {
             if !files.keys().any(|file| file.ends_with(end)) {
                 wrong.push(format!("{}: {end}", page.display()));

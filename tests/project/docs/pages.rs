@@ -13,18 +13,18 @@ const GENERATED_DIRS: [&str; 4] = [".git", "target", "node_modules", "nacos_db"]
 /// With `REWRITE=1`, one test writes pages while others read them. This lock prevents partial reads.
 static FILES_LOCK: RwLock<()> = RwLock::new(());
 
-pub(crate) fn root() -> &'static Path {
+pub(crate) fn repository_root() -> &'static Path {
     Path::new(env!("CARGO_MANIFEST_DIR"))
 }
 
 pub(crate) fn read(file: impl AsRef<Path>) -> String {
     let (file, _reading) = (file.as_ref(), FILES_LOCK.read());
-    fs::read_to_string(root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+    fs::read_to_string(repository_root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 pub(crate) fn write(file: &str, text: &str) {
     let _writing = FILES_LOCK.write();
-    fs::write(root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
+    fs::write(repository_root().join(file), text).unwrap_or_else(|error| panic!("{file}: {error}"));
 }
 
 /// All text files of the repository with their contents. Paths are relative to the repository root.
@@ -33,7 +33,7 @@ pub(crate) fn text_files() -> BTreeMap<PathBuf, String> {
     let mut files = BTreeMap::new();
     let mut dirs = vec![PathBuf::new()];
     while let Some(dir) = dirs.pop() {
-        for entry in fs::read_dir(root().join(&dir)).expect("a directory") {
+        for entry in fs::read_dir(repository_root().join(&dir)).expect("a directory") {
             let entry = entry.expect("an entry");
             let (path, kind) = (dir.join(entry.file_name()), entry.file_type().expect("a type"));
             if GENERATED_DIRS.iter().any(|name| entry.file_name() == *name) {
@@ -57,7 +57,7 @@ pub(crate) fn checksum(text: &str) -> String {
 }
 
 /// All pages in Markdown, without their code blocks.
-pub(super) fn pages() -> BTreeMap<PathBuf, String> {
+pub(super) fn markdown_pages() -> BTreeMap<PathBuf, String> {
     let all = text_files().into_iter();
     all.filter(|(path, _)| path.extension().is_some_and(|end| end == "md"))
         .map(|(path, text)| (path, text.split("```").step_by(2).collect()))
@@ -65,8 +65,8 @@ pub(super) fn pages() -> BTreeMap<PathBuf, String> {
 }
 
 /// The paths of the English guides and operations pages.
-pub(super) fn task_pages() -> Vec<String> {
-    let all = pages().into_keys();
+pub(super) fn guide_and_operations_pages() -> Vec<String> {
+    let all = markdown_pages().into_keys();
     all.filter(|page| page.starts_with("docs/guides") || page.starts_with("docs/operations"))
         .map(|page| page.display().to_string())
         .collect()

@@ -13,7 +13,7 @@ use tokio::io::AsyncWriteExt;
 use tokio::net::TcpStream;
 
 use super::operations::{FORM, MULTIPART, parameters};
-use super::schemas::visit;
+use super::schemas::visit_schemas;
 use super::{DOCUMENT, path_template};
 
 /// Parameters that shared code reads for many operations, and that need no description: API v1 aliases, the
@@ -24,7 +24,7 @@ const READ_BY_SHARED_CODE: [&str; 4] = ["tenant", "group", "import", "emergencyR
 /// `tests/suites/openapi` covers that case.
 const MAY_BE_EMPTY: &str = "listLostServices";
 
-pub(super) struct CheckedApi {
+pub(super) struct ValidatingClient {
     pub(super) server: SocketAddr,
     /// Header lines with the credentials.
     pub(super) headers: String,
@@ -38,10 +38,10 @@ pub(super) struct CheckedApi {
     probed: BTreeSet<(&'static str, &'static str)>,
 }
 
-impl CheckedApi {
-    pub(super) fn new(server: SocketAddr) -> CheckedApi {
+impl ValidatingClient {
+    pub(super) fn new(server: SocketAddr) -> ValidatingClient {
         let document: Value = serde_json::from_str(&DOCUMENT).expect("JSON");
-        CheckedApi {
+        ValidatingClient {
             server,
             headers: String::new(),
             path_variable: String::new(),
@@ -57,11 +57,11 @@ impl CheckedApi {
         self.call_with_body(id, params, Value::Null).await
     }
 
-    /// Like [`CheckedApi::call`], with a JSON body.
+    /// Like [`ValidatingClient::call`], with a JSON body.
     pub(super) async fn call_with_body(&mut self, id: &str, params: &str, body: Value) -> Value {
         let (own, params) = (find_operation(id), parse_params(params));
         self.check_request(own, &params, &body);
-        self.probe_parameters(own, &params, &body).await;
+        self.check_invalid_parameters(own, &params, &body).await;
         let response = wait_until(id, async || {
             let response = self.send(own, &params, &body).await;
             if response.status == 503 {
@@ -79,7 +79,7 @@ impl CheckedApi {
     }
 
     /// Repeats a call until its response contains data.
-    pub(super) async fn call_until_data(&mut self, id: &str, params: &str) -> Value {
+    pub(super) async fn call_until_non_empty(&mut self, id: &str, params: &str) -> Value {
         wait_until(id, async || Some(self.call(id, params).await).filter(has_data)).await
     }
 
@@ -93,7 +93,7 @@ impl CheckedApi {
     }
 
     /// Asserts that each operation has returned data, and that its handler reads exactly the described parameters.
-    pub(super) fn assert_complete(&self) {
+    pub(super) fn assert_full_coverage(&self) {
         let mut wrong = Vec::new();
         for own in table::operations() {
             match self.succeeded.get(own.id) {
@@ -155,7 +155,7 @@ impl CheckedApi {
 
     /// Checks that the server rejects a request if a required parameter is missing, or if a number or boolean
     /// is replaced with text.
-    async fn probe_parameters(&mut self, own: &'static Operation, params: &[(&str, &str)], body: &Value) {
+    async fn check_invalid_parameters(&mut self, own: &'static Operation, params: &[(&str, &str)], body: &Value) {
         for it in parameters(own) {
             let others: Vec<_> = params
                 .iter()
@@ -330,7 +330,7 @@ fn is_integer_or_boolean(schema: &Value) -> bool {
 /// Makes a schema strict, so that the test detects undocumented fields. The published document allows unknown
 /// fields for forward compatibility.
 fn reject_unknown_fields(schema: &mut Value) {
-    visit(schema, &mut |part| {
+    visit_schemas(schema, &mut |part| {
         if part.contains_key("properties") {
             part.entry("additionalProperties").or_insert(json!(false));
         }

@@ -12,7 +12,7 @@ pub(super) const MULTIPART: &str = "multipart/form-data";
 pub(super) fn render_operation(route: &Route, own: &Operation, schemas: &Schemas) -> Value {
     let mut operation = json!({
         "operationId": own.id,
-        "tags": [tag(own.path)],
+        "tags": [operation_tag(own.path)],
         "description": format!("{} Access class: {:?}.", own.description.concat().trim(), route.access),
         "parameters": [],
         "responses": render_responses(own, schemas),
@@ -51,7 +51,7 @@ pub(super) fn parameters(own: &Operation) -> impl Iterator<Item = &'static Param
 }
 
 /// The segment after `/v3/…/rnacos`, such as `proposals`.
-fn tag(path: &str) -> &str {
+fn operation_tag(path: &str) -> &str {
     match path.split('/').collect::<Vec<_>>()[1..] {
         ["v3", _, "rnacos", topic, ..] => topic,
         ["v3", "auth", ..] => "access",

@@ -10,7 +10,7 @@ use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
-use super::checked_api::CheckedApi;
+use super::checked_api::ValidatingClient;
 
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const CONFIG: &str = "groupName=g&dataId=a";
@@ -39,7 +39,7 @@ async fn responses_and_parameters_match_document() {
     let remote = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
     let admin = admin_token(&server).await;
     accounts::create_user(&server, &admin, "ann", "public:*:*", "rw").await;
-    let mut api = CheckedApi::new(server.address());
+    let mut api = ValidatingClient::new(server.address());
     api.call_expecting_error("listUsers", "", 403).await;
     log_in(&mut api, "nacos").await;
 
@@ -53,7 +53,7 @@ async fn responses_and_parameters_match_document() {
     check_external_account_routes(&mut api, &server, &provider).await;
     check_access_routes(&mut api).await;
     check_membership_routes(&mut api).await;
-    api.assert_complete();
+    api.assert_full_coverage();
 
     drop(client);
     server.close().await;
@@ -61,7 +61,7 @@ async fn responses_and_parameters_match_document() {
     provider.stop().await;
 }
 
-async fn log_in(api: &mut CheckedApi, user: &str) {
+async fn log_in(api: &mut ValidatingClient, user: &str) {
     let grant = api.call("login", &accounts::login_form(user)).await;
     let token = grant["accessToken"].as_str().expect("a token");
     api.headers = format!("authorization: Bearer {token}\r\n");
@@ -106,7 +106,7 @@ async fn connect_application(server: &TestServer) -> Client {
     client
 }
 
-async fn check_config_routes(api: &mut CheckedApi, server: &TestServer, admin: &str) {
+async fn check_config_routes(api: &mut ValidatingClient, server: &TestServer, admin: &str) {
     for (path, form) in [
         (
             "/nacos/v3/admin/core/namespace",
@@ -117,7 +117,7 @@ async fn check_config_routes(api: &mut CheckedApi, server: &TestServer, admin: &
             "promptKey=hello&template=Hi&publish=true",
         ),
     ] {
-        let response = accounts::post(server, path, form, admin).await;
+        let response = accounts::post_with_token(server, path, form, admin).await;
         assert_eq!(response.status, 200, "{response:?}");
     }
     let change = |namespace, data_id, content| json!({"namespaceId": namespace, "groupName": "g", "dataId": data_id, "content": content});
@@ -178,7 +178,7 @@ async fn check_config_routes(api: &mut CheckedApi, server: &TestServer, admin: &
     api.call("countNamespaceItems", "").await;
 }
 
-async fn check_proposal_routes(api: &mut CheckedApi) {
+async fn check_proposal_routes(api: &mut ValidatingClient) {
     let rules = r#"rules=[{"dataId":"a","approvals":1}]"#;
     api.call("getApprovalRules", rules).await;
     api.call("setApprovalRules", rules).await;
@@ -226,7 +226,7 @@ async fn check_proposal_routes(api: &mut CheckedApi) {
     api.call("exportActivity", "").await;
 }
 
-async fn check_service_routes(api: &mut CheckedApi, server: &TestServer) {
+async fn check_service_routes(api: &mut ValidatingClient, server: &TestServer) {
     let over_http = "serviceName=cart&ip=10.0.0.7&port=80&metadata=zone=a";
     assert_eq!(server.post("/nacos/v1/ns/instance", over_http).await.status, 200);
     api.call("searchInstances", "address=10.&exact=false").await;
@@ -252,7 +252,7 @@ async fn check_service_routes(api: &mut CheckedApi, server: &TestServer) {
     api.call("dropRetainedInstances", "").await;
 }
 
-async fn check_ops_routes(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_ops_routes(api: &mut ValidatingClient, remote: &TestServer) {
     for id in [
         "checkHealth",
         "scrapeMetrics",
@@ -297,13 +297,13 @@ async fn check_ops_routes(api: &mut CheckedApi, remote: &TestServer) {
     api.call("testWebhook", &hook).await;
     let changes = json!({"changes": [{"groupName": "g", "dataId": "c", "content": "x"}]});
     api.call_with_body("createRelease", "", changes).await;
-    api.call_until_data("listWebhookDeliveries", &hook).await;
+    api.call_until_non_empty("listWebhookDeliveries", &hook).await;
     api.call("listWebhooks", "").await;
     api.call("resumeWebhook", &format!("{hook}&skip=true")).await;
     api.call("deleteWebhook", &hook).await;
 }
 
-async fn check_import_routes(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_import_routes(api: &mut ValidatingClient, remote: &TestServer) {
     let published = remote
         .post("/nacos/v1/cs/configs", "group=g&dataId=remote&content=x")
         .await;
@@ -327,7 +327,7 @@ async fn check_import_routes(api: &mut CheckedApi, remote: &TestServer) {
     api.call("cancelImportJob", "").await;
 }
 
-async fn check_sync_routes(api: &mut CheckedApi, remote: &TestServer) {
+async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
     let md5 = "9dd4e461268c8034f5c8564e155c67a6";
     let entry = json!({
         "kind": "config", "namespace": "", "group": "g", "name": "old", "md5s": [md5, md5], "registry": "0000000000000001",
@@ -352,14 +352,14 @@ async fn check_sync_routes(api: &mut CheckedApi, remote: &TestServer) {
     api.call("planSync", &task).await;
     api.call("startSync", &task).await;
     api.call("getSync", "").await;
-    api.call_until_data("listRemainingClients", "").await;
+    api.call_until_non_empty("listRemainingClients", "").await;
     api.call("finishSync", "").await;
     api.call("controlSync", "action=pause").await;
     api.call("finishSync", "force=true").await;
 }
 
 /// Logs in with an external account whose name collides with a local user.
-async fn check_external_account_routes(api: &mut CheckedApi, server: &TestServer, provider: &MockProvider) {
+async fn check_external_account_routes(api: &mut ValidatingClient, server: &TestServer, provider: &MockProvider) {
     provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
     let redirect = server.get("/v3/auth/oidc/login?here=1").await;
     let cookie = redirect
@@ -379,7 +379,7 @@ async fn check_external_account_routes(api: &mut CheckedApi, server: &TestServer
         .await;
 }
 
-async fn check_access_routes(api: &mut CheckedApi) {
+async fn check_access_routes(api: &mut ValidatingClient) {
     api.call("getSession", "active=true").await;
     api.call("endSession", "").await;
     api.call("listUsers", "pageNo=1&pageSize=10").await;
@@ -402,7 +402,7 @@ async fn check_access_routes(api: &mut CheckedApi) {
 }
 
 /// Uses a cluster with DNS and authentication disabled, whose responses have different fields.
-async fn check_membership_routes(api: &mut CheckedApi) {
+async fn check_membership_routes(api: &mut ValidatingClient) {
     let cluster = Cluster::start_with_voters(2, small_log_tuning()).await;
     (api.server, api.headers) = (cluster.http_addresses()[0], String::new());
     api.call("getServiceDnsName", "serviceName=shop").await;

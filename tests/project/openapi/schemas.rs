@@ -114,16 +114,16 @@ impl SchemaSet {
         let mut schema = self.simplify(schema(&mut self.generator.clone()).into());
         // Drop the descriptions of the response envelope, which would be repeated in every operation.
         if schema["properties"].get("code").is_some() {
-            visit(&mut schema, &mut |part| drop(part.remove("description")));
+            visit_schemas(&mut schema, &mut |part| drop(part.remove("description")));
         }
         schema
     }
 
     fn simplify(&self, mut schema: Value) -> Value {
-        visit(&mut schema, &mut |part| {
+        visit_schemas(&mut schema, &mut |part| {
             self.inline_tagged_variant(part);
-            merge_flattened(part);
-            merge_constants(part);
+            merge_flattened_enum(part);
+            merge_consts_into_enum(part);
             // Remove defaults: generated clients would send them, and override the defaults of a newer
             // server.
             part.remove("default");
@@ -182,7 +182,7 @@ fn extract_variants(components: &mut BTreeMap<String, Value>) {
 }
 
 /// Moves the fields of a struct into each variant of its flattened enum. Generators support either fields or variants.
-fn merge_flattened(part: &mut Map<String, Value>) {
+fn merge_flattened_enum(part: &mut Map<String, Value>) {
     if part.contains_key("properties") && part.contains_key("oneOf") {
         let shared = json!({"properties": part.remove("properties"), "required": part.remove("required")});
         part.remove("type");
@@ -208,7 +208,7 @@ fn add_fields(target: &mut Map<String, Value>, source: &Value) {
 }
 
 /// Turns the alternatives of an enum with documented variants into a plain `enum`.
-fn merge_constants(part: &mut Map<String, Value>) {
+fn merge_consts_into_enum(part: &mut Map<String, Value>) {
     let Some(Value::Array(variants)) = part.get("oneOf") else {
         return;
     };
@@ -245,18 +245,18 @@ fn merge_constants(part: &mut Map<String, Value>) {
 }
 
 /// Calls `change` for a schema, and then for each schema in it.
-pub(super) fn visit(schema: &mut Value, change: &mut impl FnMut(&mut Map<String, Value>)) {
+pub(super) fn visit_schemas(schema: &mut Value, change: &mut impl FnMut(&mut Map<String, Value>)) {
     let Value::Object(part) = schema else { return };
     change(part);
     for (keyword, value) in part {
         match (keyword.as_str(), value) {
             ("properties" | "patternProperties", Value::Object(all)) => {
-                all.values_mut().for_each(|it| visit(it, change))
+                all.values_mut().for_each(|it| visit_schemas(it, change))
             }
             ("oneOf" | "anyOf" | "allOf" | "prefixItems", Value::Array(all)) => {
-                all.iter_mut().for_each(|it| visit(it, change))
+                all.iter_mut().for_each(|it| visit_schemas(it, change))
             }
-            ("items" | "additionalProperties" | "contentSchema", one) => visit(one, change),
+            ("items" | "additionalProperties" | "contentSchema", one) => visit_schemas(one, change),
             _ => {}
         }
     }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{allowed_dependencies, is_test_file, production_lines, rust_files};
+use super::{allowed_dependencies, is_test_file, non_test_lines, rust_files};
 
 /// Maximum number of files in an import cycle. Such files can only be understood together.
 const HTTP_CYCLE_MAX: usize = 4;
@@ -70,7 +70,7 @@ fn build_import_graph(dir: &str) -> Imports {
     let files = rust_files(dir).into_iter().filter(|file| !is_test_file(file));
     let code: SourceByModule = files
         .map(|file| {
-            let lines = production_lines(&file).into_iter().map(|(_, line)| line);
+            let lines = non_test_lines(&file).into_iter().map(|(_, line)| line);
             let lines = lines.map(|line| line.split("//").next().unwrap_or_default().to_owned());
             let file = file.with_extension("").display().to_string();
             let module = file.trim_end_matches("/mod").replacen("src", "crate", 1);

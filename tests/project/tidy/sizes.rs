@@ -57,7 +57,7 @@ fn types_have_few_public_methods() {
 }
 
 /// A `struct` or `impl` with braces at the top level of a file.
-struct Block {
+struct TypeBlock {
     file: String,
     /// Name of the type, without its path and generic parameters.
     name: String,
@@ -66,7 +66,7 @@ struct Block {
 }
 
 /// Finds all `struct` or `impl` blocks, except in tests. This relies on the formatting of rustfmt.
-fn find_blocks(keyword: &str) -> Vec<Block> {
+fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
     let mut found = Vec::new();
     for file in rust_files("src/service")
         .into_iter()
@@ -79,7 +79,7 @@ fn find_blocks(keyword: &str) -> Vec<Block> {
                 continue;
             };
             let inside = lines.by_ref().take_while(|line| *line != "}");
-            found.push(Block {
+            found.push(TypeBlock {
                 file: file.display().to_string(),
                 name: name.to_owned(),
                 lines: inside

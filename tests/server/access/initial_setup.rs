@@ -6,7 +6,7 @@ use rnacos::http::table::ROUTES;
 use support::accounts::PASSWORD;
 use support::test_server::TestServer;
 
-fn is_administration(route: &Route) -> bool {
+fn is_admin_route(route: &Route) -> bool {
     let by_class = matches!(
         route.access,
         Access::NamespaceRead | Access::NamespaceWrite | Access::Operator | Access::OperatorWrite
@@ -25,7 +25,7 @@ async fn configured_password_protects_admin_routes_from_first_request() {
     let server = TestServer::open(&settings).await;
     let about = "namespaceId=dev&customNamespaceId=dev&namespaceName=dev&groupName=g&dataId=a&serviceName=s&content=1";
     let mut open = Vec::new();
-    for route in ROUTES.iter().filter(|route| is_administration(route)) {
+    for route in ROUTES.iter().filter(|route| is_admin_route(route)) {
         let (verb, path) = (
             route.method.as_str(),
             route.path.replace("{key}", "dev%23%23g%40%40s"),

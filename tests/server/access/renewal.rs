@@ -5,7 +5,7 @@ use std::sync::Arc;
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, admin_token, create_user, login_form, server_with_auth, token};
+use support::accounts::{PASSWORD, admin_token, create_user, login_form, server_with_auth, access_token_for};
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
 
@@ -80,7 +80,7 @@ async fn console_session_is_renewed_while_in_use() {
 
     let (old, admin) = (
         expiring_session_cookie(&server).await,
-        token(&server, "nacos").await,
+        access_token_for(&server, "nacos").await,
     );
     let change = "username=nacos&newPassword=battery%20staple&keepTokens=true";
     let request = format!("PUT /nacos/v3/auth/user?{change}&accessToken={admin}");
@@ -177,7 +177,7 @@ async fn ended_session_is_not_renewed_by_any_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn session_reports_user_permissions() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let session = async |name: &str| {
         let response =

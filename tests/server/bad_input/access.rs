@@ -1,9 +1,9 @@
 //! Invalid requests below `/v1/auth` and `/v3/auth`.
 
-use super::cases::{Case, RouteCases, case};
+use super::cases::{InvalidRequestCase, RouteCases, case};
 
 /// Builds a test case for a missing parameter, with the error message of the route's API version.
-fn missing_param_case(path: &str, input: &str, name: &str, kind: &str) -> Case {
+fn missing_param_case(path: &str, input: &str, name: &str, kind: &str) -> InvalidRequestCase {
     if path.starts_with("/v1/") {
         let text = format!(
             "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"

@@ -1,17 +1,17 @@
 //! Invalid requests to the AI registry.
 
-use super::cases::{Case, RouteCases, case};
+use super::cases::{InvalidRequestCase, RouteCases, case};
 use super::v3::pagination_cases;
 
 /// Builds a test case for a missing parameter.
-fn missing_param_case(input: &str, name: &str) -> Case {
+fn missing_param_case(input: &str, name: &str) -> InvalidRequestCase {
     let text = format!("Required request parameter '{name}' for method parameter type String is not present");
     case(input, 400, text)
 }
 
 pub(crate) fn ai_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
-    let mut row = |method, path: &'static str, mut cases: Vec<Case>| {
+    let mut row = |method, path: &'static str, mut cases: Vec<InvalidRequestCase>| {
         for case in &mut cases {
             // A URL cannot contain raw quotes.
             case.input = case.input.replace('"', "%22").replace(' ', "%20");
@@ -49,9 +49,9 @@ pub(crate) fn ai_route_cases() -> Vec<RouteCases> {
     rows
 }
 
-type Routes = Vec<(&'static str, &'static str, Vec<Case>)>;
+type Routes = Vec<(&'static str, &'static str, Vec<InvalidRequestCase>)>;
 
-fn invalid_spec_cases(needs_endpoint: bool) -> Vec<Case> {
+fn invalid_spec_cases(needs_endpoint: bool) -> Vec<InvalidRequestCase> {
     let server = |json: &str| format!("serverSpecification={json}");
     let mut cases = vec![
         missing_param_case("", "serverSpecification"),
@@ -104,7 +104,7 @@ fn mcp_routes() -> Routes {
             "MCP server nosuch not found",
         )
     };
-    let with = |mut cases: Vec<Case>, more: Vec<Case>| {
+    let with = |mut cases: Vec<InvalidRequestCase>, more: Vec<InvalidRequestCase>| {
         cases.extend(more);
         cases
     };
@@ -263,7 +263,7 @@ fn agent_routes() -> Routes {
 }
 
 /// Requests for a prompt or a skill that does not exist. `rest` has the other parameters.
-fn not_found_cases(name: &'static str, noun: &str, rest: &str) -> Vec<Case> {
+fn not_found_cases(name: &'static str, noun: &str, rest: &str) -> Vec<InvalidRequestCase> {
     vec![
         missing_param_case(rest, name),
         case(

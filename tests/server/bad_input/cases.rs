@@ -4,7 +4,7 @@
 /// An invalid request and its expected response. `input` has the parameters. They are sent in the query and, if the
 /// method has a body, also as a form.
 #[derive(Clone)]
-pub(crate) struct Case {
+pub(crate) struct InvalidRequestCase {
     /// URL-encoded parameters, such as `a=1&b=2`.
     pub(crate) input: String,
     /// Expected HTTP status.
@@ -23,14 +23,14 @@ pub(crate) struct RouteCases {
     /// True if the route reads parameters, and therefore rejects malformed ones. Other routes ignore them.
     pub(crate) reads: bool,
     /// Invalid requests.
-    pub(crate) cases: Vec<Case>,
+    pub(crate) cases: Vec<InvalidRequestCase>,
 }
 
 /// Maximum content size of the tested server.
 pub(crate) const CONTENT_MAX: usize = 1_000;
 
-pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String>) -> Case {
-    Case {
+pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String>) -> InvalidRequestCase {
+    InvalidRequestCase {
         input: input.into(),
         status,
         text: text.into(),
@@ -38,14 +38,14 @@ pub(crate) fn case(input: impl Into<String>, status: u16, text: impl Into<String
 }
 
 /// Builds a test case for a missing parameter, with the error message of API v1.
-fn missing_param_case(input: impl Into<String>, name: &str, kind: &str) -> Case {
+fn missing_param_case(input: impl Into<String>, name: &str, kind: &str) -> InvalidRequestCase {
     let text = format!(
         "Required request parameter &#39;{name}&#39; for method parameter type {kind} is not present"
     );
     case(input, 500, text)
 }
 
-fn unparsable_number_case(input: impl Into<String>, kind: &str, value: &str) -> Case {
+fn unparsable_number_case(input: impl Into<String>, kind: &str, value: &str) -> InvalidRequestCase {
     let text = format!(
         "to required type '{kind}'; nested exception is java.lang.NumberFormatException: For input string: \"{value}\""
     );
@@ -60,7 +60,7 @@ pub(crate) fn string_of_length(length: usize) -> String {
 }
 
 /// Invalid config names, which every route rejects. `rest` has the other required parameters.
-fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
+fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
         missing_param_case(with("group=g"), "dataId", "String"),
@@ -128,7 +128,7 @@ fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn pagination_cases(asked: &str, kind: &str) -> Vec<Case> {
+fn pagination_cases(asked: &str, kind: &str) -> Vec<InvalidRequestCase> {
     let zero = "caused: pageNo and pageSize must be greater than zero;";
     vec![
         unparsable_number_case(format!("{asked}&pageNo=x&pageSize=10"), kind, "x"),
@@ -144,7 +144,7 @@ fn pagination_cases(asked: &str, kind: &str) -> Vec<Case> {
     ]
 }
 
-fn read_config_cases() -> Vec<Case> {
+fn read_config_cases() -> Vec<InvalidRequestCase> {
     let kept = "dataId=kept&group=g";
     let mut cases = invalid_config_name_cases("");
     cases.extend(invalid_config_name_cases("show=all"));
@@ -182,7 +182,7 @@ fn read_config_cases() -> Vec<Case> {
     cases
 }
 
-fn publish_cases() -> Vec<Case> {
+fn publish_cases() -> Vec<InvalidRequestCase> {
     let kept = "dataId=kept&group=g&content=changed";
     let too_long = |name: &str, told: &str, max: usize| {
         let text = format!("caused: too long {told}, over {max};");
@@ -244,7 +244,7 @@ fn publish_cases() -> Vec<Case> {
     cases
 }
 
-fn remove_config_cases() -> Vec<Case> {
+fn remove_config_cases() -> Vec<InvalidRequestCase> {
     let mut cases = invalid_config_name_cases("");
     cases.extend(invalid_config_name_cases("beta=true"));
     let many: Vec<_> = (0..5_000).map(|id| id.to_string()).collect();
@@ -266,7 +266,7 @@ fn remove_config_cases() -> Vec<Case> {
     cases
 }
 
-fn long_poll_cases() -> Vec<Case> {
+fn long_poll_cases() -> Vec<InvalidRequestCase> {
     let invalid = || "caused: invalid probeModify;";
     let word = "%02";
     let listening = |entry: &str| format!("Listening-Configs={entry}");
@@ -307,7 +307,7 @@ fn long_poll_cases() -> Vec<Case> {
     ]
 }
 
-fn history_cases() -> Vec<Case> {
+fn history_cases() -> Vec<InvalidRequestCase> {
     let kept = "dataId=kept&group=g";
     let mut cases = invalid_config_name_cases("nid=1");
     cases.extend(invalid_config_name_cases("search=accurate"));
@@ -328,7 +328,7 @@ fn history_cases() -> Vec<Case> {
     cases
 }
 
-fn previous_version_cases() -> Vec<Case> {
+fn previous_version_cases() -> Vec<InvalidRequestCase> {
     let kept = "dataId=kept&group=g";
     let mut cases = invalid_config_name_cases("id=1");
     cases.extend([
@@ -340,7 +340,7 @@ fn previous_version_cases() -> Vec<Case> {
 }
 
 /// Invalid requests to the routes that list the config listeners of an address.
-fn listener_address_cases() -> Vec<Case> {
+fn listener_address_cases() -> Vec<InvalidRequestCase> {
     vec![
         missing_param_case("", "ip", "String"),
         case("ip=10.0.0.1&tenant=a%20b", 400, ILLEGAL_CHARACTERS_MESSAGE),
@@ -352,7 +352,7 @@ fn listener_address_cases() -> Vec<Case> {
     ]
 }
 
-fn v1_namespace_cases(verb: &str) -> Vec<Case> {
+fn v1_namespace_cases(verb: &str) -> Vec<InvalidRequestCase> {
     match verb {
         "GET" => vec![
             missing_param_case("show=all", "namespaceId", "String"),
@@ -432,7 +432,7 @@ fn v1_namespace_cases(verb: &str) -> Vec<Case> {
     }
 }
 
-fn v2_namespace_cases(verb: &str) -> Vec<Case> {
+fn v2_namespace_cases(verb: &str) -> Vec<InvalidRequestCase> {
     let id = |rest: &str| {
         vec![
             case(
@@ -490,7 +490,7 @@ fn v2_namespace_cases(verb: &str) -> Vec<Case> {
 
 /// The invalid requests of all routes.
 pub(crate) fn all_route_cases() -> Vec<RouteCases> {
-    let row = |method, path, cases: Vec<Case>| RouteCases {
+    let row = |method, path, cases: Vec<InvalidRequestCase>| RouteCases {
         method,
         path,
         reads: true,

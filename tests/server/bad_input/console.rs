@@ -1,13 +1,13 @@
 //! Invalid requests to the routes of the web console.
 
-use super::cases::{Case, RouteCases, case, string_of_length};
+use super::cases::{InvalidRequestCase, RouteCases, case, string_of_length};
 use super::v3::{
     invalid_config_name_cases, invalid_service_name_cases, missing_field_case, pagination_cases,
     unparsable_value_case,
 };
 
 /// Builds a test case for a missing parameter.
-fn missing_param_case(name: &str) -> Case {
+fn missing_param_case(name: &str) -> InvalidRequestCase {
     case(
         "",
         400,

@@ -1,9 +1,9 @@
 //! Invalid requests to the routes of the service registry.
 
-use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
+use super::cases::{InvalidRequestCase, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
 /// Invalid service names, which every route rejects. `rest` has the other required parameters.
-fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
+fn invalid_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     let too_long = |name: &str, max: usize| {
         format!("Param '{name}' is illegal, the param length should not exceed {max}.\r\n")
@@ -67,7 +67,7 @@ fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn required_service_name_cases(rest: &str) -> Vec<Case> {
+fn required_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let text = "Param 'serviceName' is required.";
     let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, text));
@@ -76,7 +76,7 @@ fn required_service_name_cases(rest: &str) -> Vec<Case> {
 }
 
 /// Invalid instance addresses, which every route rejects.
-fn instance_address_cases(rest: &str) -> Vec<Case> {
+fn instance_address_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |place: &str| format!("serviceName=kept&{place}&{rest}");
     let port = "Param 'port' is illegal, the value should be between 0 and 65535.\r\n";
     vec![
@@ -109,7 +109,7 @@ fn instance_address_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn instance_cases(rest: &str) -> Vec<Case> {
+fn instance_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&ip=10.0.0.9&port=1&{output}&{rest}");
     let weights = "instance format invalid: The weights range from 0.0 to 10000.0";
     let times = "Instance 'heart beat interval' must less than";
@@ -136,7 +136,7 @@ fn instance_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn instance_list_cases() -> Vec<Case> {
+fn instance_list_cases() -> Vec<InvalidRequestCase> {
     vec![
         case("serviceName=kept&udpPort=x", 400, "For input string: \"x\""),
         case(
@@ -147,7 +147,7 @@ fn instance_list_cases() -> Vec<Case> {
     ]
 }
 
-fn heartbeat_cases() -> Vec<Case> {
+fn heartbeat_cases() -> Vec<InvalidRequestCase> {
     let with = |beat: &str| format!("serviceName=kept&beat={beat}");
     vec![
         case("serviceName=kept", 400, "Param 'ip' is required."),
@@ -172,7 +172,7 @@ fn heartbeat_cases() -> Vec<Case> {
     ]
 }
 
-fn missing_service_param_cases(rest: &str) -> Vec<Case> {
+fn missing_service_param_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, "Parameter 'serviceName' is missing"));
     cases.push(case(
@@ -183,7 +183,7 @@ fn missing_service_param_cases(rest: &str) -> Vec<Case> {
     cases
 }
 
-fn service_settings_cases(rest: &str) -> Vec<Case> {
+fn service_settings_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&{output}&{rest}");
     let selector = "not match any type of selector!";
     vec![
@@ -203,7 +203,7 @@ fn service_settings_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn cluster_cases() -> Vec<Case> {
+fn cluster_cases() -> Vec<InvalidRequestCase> {
     let all = [
         ("serviceName", "kept"),
         ("clusterName", "c"),
@@ -250,7 +250,7 @@ fn cluster_cases() -> Vec<Case> {
     cases
 }
 
-fn batch_metadata_cases() -> Vec<Case> {
+fn batch_metadata_cases() -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&metadata=a=b&{output}");
     let instances = "instances must be a JSON array of instances";
     vec![
@@ -268,7 +268,7 @@ fn batch_metadata_cases() -> Vec<Case> {
     ]
 }
 
-fn instance_patch_cases() -> Vec<Case> {
+fn instance_patch_cases() -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&ip=10.0.0.1&port=80&{output}");
     vec![
         case(with("weight=x"), 400, "For input string: \"x\""),
@@ -282,7 +282,7 @@ fn instance_patch_cases() -> Vec<Case> {
     ]
 }
 
-fn health_update_cases() -> Vec<Case> {
+fn health_update_cases() -> Vec<InvalidRequestCase> {
     let place = "serviceName=kept&ip=10.0.0.1&port=80";
     let working = "health check is still working, service: DEFAULT_GROUP@@kept, cluster: DEFAULT";
     vec![
@@ -292,7 +292,7 @@ fn health_update_cases() -> Vec<Case> {
     ]
 }
 
-fn pagination_cases(asked: &str) -> Vec<Case> {
+fn pagination_cases(asked: &str) -> Vec<InvalidRequestCase> {
     vec![
         case(
             format!("{asked}&pageSize=1"),
@@ -313,7 +313,7 @@ fn pagination_cases(asked: &str) -> Vec<Case> {
     ]
 }
 
-fn switch_cases() -> Vec<Case> {
+fn switch_cases() -> Vec<InvalidRequestCase> {
     let set = |entry: &str, value: &str| format!("entry={entry}&value={value}");
     vec![
         case("value=1", 400, "Parameter 'entry' is missing"),
@@ -335,7 +335,7 @@ fn switch_cases() -> Vec<Case> {
     ]
 }
 
-fn route_cases(method: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> RouteCases {
+fn route_cases(method: &'static str, path: &'static str, cases: Vec<Vec<InvalidRequestCase>>) -> RouteCases {
     RouteCases {
         method,
         path,
@@ -589,7 +589,7 @@ fn service_route_cases() -> Vec<RouteCases> {
     ]
 }
 
-fn subscriber_cases() -> Vec<Case> {
+fn subscriber_cases() -> Vec<InvalidRequestCase> {
     vec![case("serviceName=kept&pageNo=x", 400, "For input string: \"x\"")]
 }
 

@@ -1,9 +1,9 @@
 //! Invalid requests to the API v2 and v3 routes that have no v1 naming equivalent: configs, imports, quotas
 //! and the cluster.
 
-use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
+use super::cases::{InvalidRequestCase, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
-fn route_cases(method: &'static str, path: &'static str, cases: Vec<Case>) -> RouteCases {
+fn route_cases(method: &'static str, path: &'static str, cases: Vec<InvalidRequestCase>) -> RouteCases {
     RouteCases {
         method,
         path,
@@ -13,24 +13,24 @@ fn route_cases(method: &'static str, path: &'static str, cases: Vec<Case>) -> Ro
 }
 
 /// Builds a test case for a missing form field.
-pub(crate) fn missing_field_case(input: &str, name: &str, kind: &str) -> Case {
+pub(crate) fn missing_field_case(input: &str, name: &str, kind: &str) -> InvalidRequestCase {
     let text = format!("\"data\":\"Required parameter '{name}' type {kind} is not present\"");
     case(input, 400, text)
 }
 
 /// Builds a test case for a missing parameter of a controller method.
-fn missing_param_case(input: &str, name: &str, kind: &str) -> Case {
+fn missing_param_case(input: &str, name: &str, kind: &str) -> InvalidRequestCase {
     let text = format!("Required request parameter '{name}' for method parameter type {kind} is not present");
     case(input, 400, text)
 }
 
 /// Invalid numbers and lists. API v3 reports them as a server error (500) with the reason in the message.
-pub(crate) fn unparsable_value_case(input: &str, kind: &str) -> Case {
+pub(crate) fn unparsable_value_case(input: &str, kind: &str) -> InvalidRequestCase {
     case(input, 500, format!(" is not a valid {kind}\",\"data\":null"))
 }
 
 /// Invalid config names, which every route rejects.
-pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
+pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     vec![
         missing_field_case(&with("groupName=g"), "dataId", "String"),
@@ -59,12 +59,12 @@ pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn extend_cases(mut cases: Vec<Case>, more: impl IntoIterator<Item = Case>) -> Vec<Case> {
+fn extend_cases(mut cases: Vec<InvalidRequestCase>, more: impl IntoIterator<Item = InvalidRequestCase>) -> Vec<InvalidRequestCase> {
     cases.extend(more);
     cases
 }
 
-fn publish_cases() -> Vec<Case> {
+fn publish_cases() -> Vec<InvalidRequestCase> {
     let right = "dataId=kept&groupName=g";
     extend_cases(
         invalid_config_name_cases("content=changed"),
@@ -90,7 +90,7 @@ fn publish_cases() -> Vec<Case> {
     )
 }
 
-pub(crate) fn pagination_cases(right: &str) -> Vec<Case> {
+pub(crate) fn pagination_cases(right: &str) -> Vec<InvalidRequestCase> {
     let with = |page: &str| format!("{right}&{page}");
     vec![
         case(
@@ -107,7 +107,7 @@ pub(crate) fn pagination_cases(right: &str) -> Vec<Case> {
     ]
 }
 
-fn id_list_cases() -> Vec<Case> {
+fn id_list_cases() -> Vec<InvalidRequestCase> {
     vec![
         missing_param_case("", "ids", "List"),
         unparsable_value_case("ids=1,x", "java.util.List"),
@@ -115,7 +115,7 @@ fn id_list_cases() -> Vec<Case> {
 }
 
 /// Invalid requests for atomic changes of several configs.
-fn batch_change_cases() -> Vec<Case> {
+fn batch_change_cases() -> Vec<InvalidRequestCase> {
     let unreadable = "changes must be a JSON array of changes";
     vec![
         missing_param_case("", "changes", "String"),
@@ -430,7 +430,7 @@ fn namespace_route_cases() -> Vec<RouteCases> {
 }
 
 /// Test cases with invalid names in instance requests or service requests.
-fn invalid_instance_name_cases(rest: &str) -> Vec<Case> {
+fn invalid_instance_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |input: &str| format!("{input}&{rest}");
     vec![
         missing_field_case(&with("ip=10.0.0.1&port=80"), "serviceName", "String"),
@@ -449,7 +449,7 @@ fn invalid_instance_name_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-pub(crate) fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
+pub(crate) fn invalid_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     vec![
         missing_field_case(rest, "serviceName", "String"),
         case(

@@ -29,8 +29,8 @@ impl RecordedResponse<'_> {
         self.status() == 410
     }
 
-    fn strings(&self, name: &str) -> Vec<String> {
-        strings(&self.0[name])
+    fn string_list(&self, name: &str) -> Vec<String> {
+        json_strings(&self.0[name])
     }
 
     fn header(&self, name: &str) -> Option<&str> {
@@ -39,7 +39,7 @@ impl RecordedResponse<'_> {
 }
 
 /// The strings of an array; empty for anything else.
-pub(crate) fn strings(value: &Value) -> Vec<String> {
+pub(crate) fn json_strings(value: &Value) -> Vec<String> {
     let items = value.as_array().map(Vec::as_slice).unwrap_or_default();
     items
         .iter()
@@ -108,7 +108,7 @@ pub(crate) fn diff(
 }
 
 fn diff_text(case: &Case, recorded: &RecordedResponse<'_>, text: &str, lenient: bool) -> Option<String> {
-    if recorded.strings("unstable").iter().any(|path| path == "text") {
+    if recorded.string_list("unstable").iter().any(|path| path == "text") {
         return None;
     }
     let wanted = recorded.0["body"].as_str().unwrap_or_default();
@@ -131,9 +131,9 @@ fn diff_headers(
     response: &NormalizedResponse,
     lenient: bool,
 ) -> Vec<String> {
-    let unstable = recorded.strings("unstable_headers");
+    let unstable = recorded.string_list("unstable_headers");
     let mut differences = Vec::new();
-    for name in strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
+    for name in json_strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
         if lenient && name != "content-md5" {
             continue;
         }
@@ -166,7 +166,7 @@ fn diff_json(
 ) -> Vec<String> {
     let lenient = rigour == Strictness::Lenient;
     let is_error = recorded.status() >= 400;
-    let mut mask = strings(&case.0["mask"]);
+    let mut mask = json_strings(&case.0["mask"]);
     let (mut wanted, mut got) = (
         compared_body_part(case, &recorded.0["body"]),
         compared_body_part(case, json),
@@ -174,7 +174,7 @@ fn diff_json(
     if case.0["unordered"].as_bool() == Some(true) {
         (wanted, got) = (sort_arrays(&wanted, &mask, ""), sort_arrays(&got, &mask, ""));
     }
-    mask.extend(recorded.strings("unstable"));
+    mask.extend(recorded.string_list("unstable"));
     let (wanted, got) = (flatten_json(&wanted), flatten_json(&got));
     let mut differences = Vec::new();
     for (path, (kind, value)) in &wanted {
@@ -246,7 +246,7 @@ fn parent_path(path: &str) -> &str {
 
 /// Returns all values and containers by their paths.
 fn flatten_json(value: &Value) -> FlatJson {
-    fn add(value: &Value, path: &str, out: &mut FlatJson) {
+    fn add_json_value(value: &Value, path: &str, out: &mut FlatJson) {
         let here = if path.is_empty() {
             ".".to_owned()
         } else {
@@ -261,14 +261,14 @@ fn flatten_json(value: &Value) -> FlatJson {
             Value::Array(items) => {
                 out.insert(here, ("array", items.len().into()));
                 for (position, item) in items.iter().enumerate() {
-                    add(item, &format!("{path}/{position}"), out);
+                    add_json_value(item, &format!("{path}/{position}"), out);
                 }
                 return;
             }
             Value::Object(fields) => {
                 out.insert(here, ("object", Value::Null));
                 for (name, field) in fields {
-                    add(field, &format!("{path}/{name}"), out);
+                    add_json_value(field, &format!("{path}/{name}"), out);
                 }
                 return;
             }
@@ -276,7 +276,7 @@ fn flatten_json(value: &Value) -> FlatJson {
         out.insert(here, (kind, value.clone()));
     }
     let mut out = FlatJson::new();
-    add(value, "", &mut out);
+    add_json_value(value, "", &mut out);
     out
 }
 
@@ -284,7 +284,7 @@ fn flatten_json(value: &Value) -> FlatJson {
 /// string.
 fn compared_body_part(case: &Case, body: &Value) -> Value {
     let mut body = body.clone();
-    if let [key, text] = strings(&case.0["pick"]).as_slice()
+    if let [key, text] = json_strings(&case.0["pick"]).as_slice()
         && let Some(items) = body.get_mut(key.as_str()).and_then(Value::as_array_mut)
     {
         items.retain(|item| item.to_string().contains(text.as_str()));

@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde_json::Value;
-use support::wait::retry_with_limit;
+use support::wait::retry_with_timeout;
 
 use super::replay::{Body, Case, NormalizedResponse, ReplayPass};
 
@@ -25,7 +25,7 @@ pub(crate) async fn collect_differences(list: &str, pass: &mut ReplayPass) -> Ve
             Duration::ZERO
         };
         let compare = async || find_difference(&case.0, &pass.send(&case, |_| true).await);
-        let difference = retry_with_limit(limit, compare, Option::is_none).await;
+        let difference = retry_with_timeout(limit, compare, Option::is_none).await;
         found.extend(difference.map(|difference| format!("{}: {difference}", case.name())));
     }
     found

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use support::wait::{retry_with_limit, wait_until};
+use support::wait::{retry_with_timeout, wait_until};
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -35,7 +35,7 @@ impl Case {
 
     /// True if the response is scored. Setup requests are not scored, nor is accidental behavior of the Java server,
     /// nor are features that this server deliberately omits: the registry of AI tools, and SQL over HTTP.
-    pub(crate) fn is_scored(&self) -> bool {
+    pub(crate) fn counts_toward_match_rate(&self) -> bool {
         let path = self.0["path"].as_str().unwrap_or_default();
         let is_lacking = self.group().ends_with(".mcp") || path.contains("derby");
         !self.is_setup() && !self.0["quirk"].is_string() && !is_lacking
@@ -43,7 +43,7 @@ impl Case {
 
     /// True for unauthenticated namespace listings. Nacos allows them; this server does not
     /// (docs/guides/users-and-permissions.md). They are not scored.
-    pub(crate) fn is_anonymous_list(&self) -> bool {
+    pub(crate) fn is_anonymous_namespace_list(&self) -> bool {
         [
             "auth-open-namespaces-no-token",
             "auth-open-v2-namespace-list-no-token",
@@ -143,7 +143,7 @@ impl ReplayPass {
         } else {
             Duration::ZERO
         };
-        let response = retry_with_limit(settle, || self.send_once(case), good).await;
+        let response = retry_with_timeout(settle, || self.send_once(case), good).await;
         self.save_variables(case, &response);
         response
     }

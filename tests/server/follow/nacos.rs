@@ -30,7 +30,7 @@ pub(crate) struct RegisteredInstance {
 }
 
 #[derive(Default)]
-pub(crate) struct State {
+pub(crate) struct MockNacosState {
     /// Contents by tenant, group and Data ID.
     pub(crate) configs: BTreeMap<[String; 3], String>,
     /// Instances by client and service.
@@ -54,7 +54,7 @@ pub(crate) struct State {
 #[derive(Clone)]
 pub(crate) struct MockNacos {
     pub(crate) url: String,
-    state: Arc<Mutex<State>>,
+    state: Arc<Mutex<MockNacosState>>,
 }
 
 type Params = BTreeMap<String, String>;
@@ -79,7 +79,7 @@ impl MockNacos {
         nacos
     }
 
-    pub(crate) fn state(&self) -> MutexGuard<'_, State> {
+    pub(crate) fn state(&self) -> MutexGuard<'_, MockNacosState> {
         self.state.lock().expect("no panic")
     }
 
@@ -190,7 +190,7 @@ fn read_request(reader: &mut BufReader<&TcpStream>) -> Option<(String, String, P
     Some((verb, path, params.collect()))
 }
 
-impl State {
+impl MockNacosState {
     fn weight(&self, instance: &RegisteredInstance) -> f64 {
         self.weights
             .get(&instance.port)
@@ -264,7 +264,7 @@ impl State {
             ("GET", "/v1/ns/catalog/services") if text("withInstances") == "true" => {
                 json(self.list_services())
             }
-            ("GET", "/v1/ns/catalog/services") => json(self.list_names()),
+            ("GET", "/v1/ns/catalog/services") => json(self.list_service_names()),
             ("GET", "/v1/ns/catalog/instances") if text("clusterName").is_empty() => {
                 (404, "cluster  is not found!".to_owned())
             }
@@ -329,7 +329,7 @@ impl State {
     }
 
     /// The names of all services.
-    fn list_names(&self) -> Value {
+    fn list_service_names(&self) -> Value {
         let names: BTreeSet<&str> = self.clients.keys().map(|(_, service)| &**service).collect();
         let rows = names.iter().map(|grouped| {
             let (group, name) = grouped.split_once("@@").expect("a group");

@@ -35,14 +35,14 @@ const INSTANCE_LIST_PATH: &str =
     "/nacos/v3/console/ns/instance/list?namespaceId=dev&groupName=DEFAULT_GROUP&pageNo=1&pageSize=9";
 
 /// Starts the source cluster with a namespace, a config, and an ephemeral and a persistent instance.
-async fn start_first_site() -> TestServer {
+async fn start_source_cluster() -> TestServer {
     let ports = std::iter::repeat_with(ports::free);
     // A syncing server expects the gRPC port 1,000 above the HTTP port, as SDKs do.
     let mut pairs = ports.filter(|port| TcpListener::bind((Ipv4Addr::LOCALHOST, port + 1_000)).is_ok());
-    start_site_on_port(pairs.next().expect("a pair of ports")).await
+    start_source_on_port(pairs.next().expect("a pair of ports")).await
 }
 
-async fn start_site_on_port(port: u16) -> TestServer {
+async fn start_source_on_port(port: u16) -> TestServer {
     let port = port.to_string();
     let first = TestServer::open(&[
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
@@ -62,7 +62,7 @@ fn register_instance_path(port: u16) -> String {
     format!("/nacos/v1/ns/instance?namespaceId=dev&serviceName=shop&ip=10.0.0.1&port={port}")
 }
 
-fn start_sync_path(first: &TestServer, namespaces: &str) -> String {
+fn sync_request_path(first: &TestServer, namespaces: &str) -> String {
     let url = first.address();
     format!("{SYNC_PATH}?readOnly=true&url=http://{url}&namespaces={namespaces}")
 }
@@ -141,19 +141,19 @@ async fn assert_all_writes_rejected(at: SocketAddr, grpc: SocketAddr, owner: &st
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replicated_namespace_is_read_only() {
-    let first = start_first_site().await;
+    let first = start_source_cluster().await;
     let owner = format!("http://{}", first.address());
     let beat = |port| register_instance_path(port).replace("instance?", "instance/beat?");
     let second = Cluster::start_with_voters(3, Tuning::default()).await;
     let nodes = second.http_addresses();
     assert_eq!(
-        send_request(nodes[0], "POST", &start_sync_path(&first, ""))
+        send_request(nodes[0], "POST", &sync_request_path(&first, ""))
             .await
             .status,
         400
     );
     wait_until("it follows", async || {
-        send_request(nodes[0], "POST", &start_sync_path(&first, "dev"))
+        send_request(nodes[0], "POST", &sync_request_path(&first, "dev"))
             .await
             .status
             == 200
@@ -248,7 +248,7 @@ async fn replicated_namespace_is_read_only() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn existing_local_data_is_not_lost() {
-    let first = start_first_site().await;
+    let first = start_source_cluster().await;
     let second = start_server().await;
     request(&second, "POST", &format!("{CONFIG_PATH}=a&content=other")).await;
     request(&second, "POST", &format!("{CONFIG_PATH}=old&content=1")).await;
@@ -258,7 +258,7 @@ async fn existing_local_data_is_not_lost() {
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
     request(&first, "POST", &format!("{elsewhere}&content=1")).await;
     wait_until("it follows", async || {
-        send_request(second.address(), "POST", &start_sync_path(&first, "dev,unnamed"))
+        send_request(second.address(), "POST", &sync_request_path(&first, "dev,unnamed"))
             .await
             .status
             == 200
@@ -291,10 +291,10 @@ async fn existing_local_data_is_not_lost() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
-    let (first, second) = (start_first_site().await, start_server().await);
+    let (first, second) = (start_source_cluster().await, start_server().await);
     request(&first, "POST", &format!("{CONFIG_PATH}=a&content=newer")).await;
     wait_until("it follows", async || {
-        send_request(second.address(), "POST", &start_sync_path(&first, "dev"))
+        send_request(second.address(), "POST", &sync_request_path(&first, "dev"))
             .await
             .status
             == 200
@@ -304,7 +304,7 @@ async fn replaced_remote_cluster_is_synced_only_after_confirmation() {
     wait_until("the config is copied", async || text().await == "newer").await;
     let port = first.address().port();
     first.close().await;
-    let restored = start_site_on_port(port).await;
+    let restored = start_source_on_port(port).await;
     wait_until("it pauses", async || {
         let status = get_data(second.address(), SYNC_PATH).await;
         status["isRestored"] == true && status["phase"] == "paused"
@@ -329,7 +329,7 @@ async fn sync_works_with_any_remote_node() {
     let (mut main, second, stranger) = (
         Cluster::start_with_voters(3, Tuning::default()).await,
         start_server().await,
-        start_first_site().await,
+        start_source_cluster().await,
     );
     let nodes = main.http_addresses();
     let begin = async |url: String| {

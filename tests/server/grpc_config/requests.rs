@@ -26,15 +26,15 @@ pub(crate) trait ConfigClient {
 
 impl ConfigClient for Client {
     async fn query(&mut self, data_id: &str) -> GrpcResponse {
-        self.send_request(&query(data_id)).await
+        self.send_request(&query_request(data_id)).await
     }
 
     async fn publish(&mut self, data_id: &str, content: &str) -> GrpcResponse {
-        self.send_request(&publish(data_id, content)).await
+        self.send_request(&publish_request(data_id, content)).await
     }
 }
 
-pub(crate) fn query(data_id: &str) -> ConfigQueryRequest<'_> {
+pub(crate) fn query_request(data_id: &str) -> ConfigQueryRequest<'_> {
     ConfigQueryRequest {
         data_id: data_id.into(),
         group: "g".into(),
@@ -42,7 +42,7 @@ pub(crate) fn query(data_id: &str) -> ConfigQueryRequest<'_> {
     }
 }
 
-pub(crate) fn publish<'a>(data_id: &'a str, content: &'a str) -> ConfigPublishRequest<'a> {
+pub(crate) fn publish_request<'a>(data_id: &'a str, content: &'a str) -> ConfigPublishRequest<'a> {
     ConfigPublishRequest {
         data_id: data_id.into(),
         group: "g".into(),

@@ -19,7 +19,7 @@ pub(crate) fn instance_with_port(port: i32) -> Instance<'static> {
     }
 }
 
-pub(crate) fn register(service: &str, port: i32) -> InstanceRequest<'_> {
+pub(crate) fn register_request(service: &str, port: i32) -> InstanceRequest<'_> {
     InstanceRequest {
         group_name: "g".into(),
         service_name: service.into(),
@@ -29,10 +29,10 @@ pub(crate) fn register(service: &str, port: i32) -> InstanceRequest<'_> {
     }
 }
 
-pub(crate) fn deregister(service: &str, port: i32) -> InstanceRequest<'_> {
+pub(crate) fn deregister_request(service: &str, port: i32) -> InstanceRequest<'_> {
     InstanceRequest {
         kind: "deregisterInstance".into(),
-        ..register(service, port)
+        ..register_request(service, port)
     }
 }
 
@@ -46,7 +46,7 @@ pub(crate) fn batch_register_request<'a>(service: &'a str, ports: &[i32]) -> Bat
     }
 }
 
-pub(crate) fn query(service: &str) -> ServiceQueryRequest<'_> {
+pub(crate) fn query_request(service: &str) -> ServiceQueryRequest<'_> {
     ServiceQueryRequest {
         group_name: "g".into(),
         service_name: service.into(),
@@ -54,7 +54,7 @@ pub(crate) fn query(service: &str) -> ServiceQueryRequest<'_> {
     }
 }
 
-pub(crate) fn subscribe<'a>(service: &'a str, clusters: &'a str) -> SubscribeServiceRequest<'a> {
+pub(crate) fn subscribe_request<'a>(service: &'a str, clusters: &'a str) -> SubscribeServiceRequest<'a> {
     SubscribeServiceRequest {
         group_name: "g".into(),
         service_name: service.into(),
@@ -84,7 +84,7 @@ impl Subscriber for Client {
     async fn wait_for_ports(&mut self, expected: &[i64]) -> Value {
         loop {
             let push = self.next_service_push().await;
-            if ports(&push) == expected {
+            if instance_ports(&push) == expected {
                 return push;
             }
         }
@@ -106,7 +106,7 @@ pub(crate) fn service_timestamp(body: &Value) -> i64 {
 }
 
 /// Ports of the instances in a response or a push.
-pub(crate) fn ports(body: &Value) -> Vec<i64> {
+pub(crate) fn instance_ports(body: &Value) -> Vec<i64> {
     let hosts = body["serviceInfo"]["hosts"].as_array().expect("hosts");
     hosts
         .iter()

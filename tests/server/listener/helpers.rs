@@ -203,28 +203,28 @@ fn decode_poll_result(body: &str) -> String {
 }
 
 /// A TCP proxy to a node that can be cut. While it is cut, no data passes, and existing connections are closed.
-pub(crate) struct Link {
+pub(crate) struct PartitionProxy {
     pub address: SocketAddr,
-    state: watch::Sender<LinkState>,
+    state: watch::Sender<PartitionProxyState>,
 }
 
 #[derive(Clone, Copy, PartialEq)]
-struct LinkState {
+struct PartitionProxyState {
     to: Option<SocketAddr>,
     is_cut: bool,
 }
 
-impl Link {
+impl PartitionProxy {
     /// Creates the proxy; its target address is set later.
-    pub(crate) async fn new() -> Link {
+    pub(crate) async fn new() -> PartitionProxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("an address");
-        let state = watch::Sender::new(LinkState {
+        let state = watch::Sender::new(PartitionProxyState {
             to: None,
             is_cut: false,
         });
         tokio::spawn(forward_connections(listener, state.subscribe()));
-        Link { address, state }
+        PartitionProxy { address, state }
     }
 
     pub(crate) fn set_target(&self, to: SocketAddr) {
@@ -236,9 +236,9 @@ impl Link {
     }
 }
 
-async fn forward_connections(listener: TcpListener, state: watch::Receiver<LinkState>) {
+async fn forward_connections(listener: TcpListener, state: watch::Receiver<PartitionProxyState>) {
     while let Ok((mut socket, _)) = listener.accept().await {
-        let LinkState {
+        let PartitionProxyState {
             to: Some(to),
             is_cut: false,
         } = *state.borrow()

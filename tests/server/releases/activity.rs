@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::{ReleaseFixture, ai_target, config_change};
+use super::{ReleaseFixture, ai_publish_path, config_change};
 
 /// Returns the activity list with one line per change, oldest first.
 async fn activity_lines(site: &ReleaseFixture, token: &str, query: &str) -> Vec<String> {
@@ -30,13 +30,13 @@ async fn users_see_changes_of_readable_items() {
     let tess = site.add_user("tess", "test:*:*", "r").await;
     let dana = site.add_user("dana", "prod:*:ai/pay", "r").await;
     let nina = site.add_user("nina", "prod:g:config/a", "rw").await;
-    site.allow_emergencies("nina").await;
+    site.grant_emergency_role("nina").await;
     for (namespace, name) in [("test", "a"), ("prod", "b")] {
         site.release(json!({"changes": [config_change(namespace, name, Some("1"))], "reason": "first"}))
             .await;
     }
     for kind in ["mcp", "agent", "prompt"] {
-        site.change_ai_registry(&site.admin, "POST", &ai_target(kind, "prod", "1.1.0", "10.0.0.1"))
+        site.change_ai_registry(&site.admin, "POST", &ai_publish_path(kind, "prod", "1.1.0", "10.0.0.1"))
             .await;
     }
     site.change_ai_registry(
@@ -100,7 +100,7 @@ async fn lists_omit_ai_registry_configs_on_request() {
     site.change_ai_registry(
         &site.admin,
         "POST",
-        &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"),
+        &ai_publish_path("mcp", "prod", "1.0.0", "10.0.0.1"),
     )
     .await;
     for (query, count) in [("", 3), ("withoutAi=true", 1)] {

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::{ReleaseFixture, ai_target};
+use super::{ReleaseFixture, ai_publish_path};
 
 impl ReleaseFixture {
     /// Changes the AI registry, and returns the release ID.
@@ -34,7 +34,7 @@ impl ReleaseFixture {
 async fn undo_reverts_prompt_version_and_reports_deletion() {
     let site = ReleaseFixture::open().await;
     let (admin, prompt) = (&site.admin, |version| {
-        ai_target("prompt", "prod", version, version)
+        ai_publish_path("prompt", "prod", version, version)
     });
     site.change_ai_registry(admin, "POST", &prompt("1.0.0")).await;
     let second = site
@@ -61,7 +61,7 @@ async fn mcp_server_permission_suffices_for_undo() {
     let site = ReleaseFixture::open().await;
     let dana = site.add_user("dana", "prod:*:ai/pay", "rw").await;
     let other = site.add_user("olga", "prod:*:ai/other", "rw").await;
-    let server = |version| ai_target("mcp", "prod", version, "10.0.0.1") + "&latest=true";
+    let server = |version| ai_publish_path("mcp", "prod", version, "10.0.0.1") + "&latest=true";
     site.change_ai_registry(&dana, "POST", &server("1.0.0")).await;
     let second = site.change_ai_registry(&dana, "PUT", &server("2.0.0")).await;
     assert_eq!(
@@ -82,7 +82,7 @@ async fn mcp_server_permission_suffices_for_undo() {
 #[tokio::test(flavor = "multi_thread")]
 async fn proposed_version_gets_publish_time() {
     let site = ReleaseFixture::open().await;
-    let proposed = ai_target("prompt", "prod", "1.0.0", "text") + "&propose=true";
+    let proposed = ai_publish_path("prompt", "prod", "1.0.0", "text") + "&propose=true";
     let id = site.send(&site.admin, "POST", &proposed, "").await.1["proposal"].take();
     let publish = format!("action=publish&id={id}&revision={id}");
     site.send_admin_request("PUT", "/v3/console/rnacos/proposals", &publish)
@@ -133,7 +133,7 @@ async fn ai_registry_permission_covers_no_other_config_or_service() {
     )
     .await;
     let direct = site
-        .change_ai_registry(&dana, "PUT", &ai_target("mcp", "prod", "1.0.0", "10.0.0.1"))
+        .change_ai_registry(&dana, "PUT", &ai_publish_path("mcp", "prod", "1.0.0", "10.0.0.1"))
         .await;
     for (id, is_proposed) in [(&second, false), (&second, true), (&direct, false)] {
         let undo = json!({"undo": {"releases": [id]}, "propose": is_proposed});
@@ -148,7 +148,7 @@ async fn undo_by_message_picks_latest_release_and_keeps_recreated_prompt() {
     let nina = site.add_user("nina", "*:*:*", "rw").await;
     site.release(json!({"changes": [super::config_change("prod", "a", Some("1"))], "reason": "deploy"}))
         .await;
-    let prompt = ai_target("prompt", "prod", "1.0.0", "text") + "&reason=deploy";
+    let prompt = ai_publish_path("prompt", "prod", "1.0.0", "text") + "&reason=deploy";
     let first = site.change_ai_registry(&nina, "POST", &prompt).await;
     let foreseen = site
         .release(json!({"undo": {"reason": "deploy"}, "dryRun": true}))

@@ -9,21 +9,21 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use serde_json::{Value, json};
 
-use super::{ReleaseFixture, ai_target, config_change, merge_json_objects};
+use super::{ReleaseFixture, ai_publish_path, config_change, merge_json_objects};
 
 const NAMESPACES: [&str; 2] = ["test", "prod"];
 const NAMES: [&str; 2] = ["a.json", "b.json"];
 const CONTENTS: [&str; 3] = ["1", "2", "{"];
 const ROUNDS: usize = 150;
 
-fn pick<T: Clone>(rng: &mut StdRng, from: &[T]) -> T {
+fn pick_random<T: Clone>(rng: &mut StdRng, from: &[T]) -> T {
     from.choose(rng).expect("a choice").clone()
 }
 
 fn random_change(rng: &mut StdRng) -> Value {
-    let content = rng.random_bool(0.8).then(|| pick(rng, &CONTENTS));
-    let change = config_change(pick(rng, &NAMESPACES), pick(rng, &NAMES), content);
-    let md5 = Md5::of(pick(rng, &CONTENTS).as_bytes()).to_string();
+    let content = rng.random_bool(0.8).then(|| pick_random(rng, &CONTENTS));
+    let change = config_change(pick_random(rng, &NAMESPACES), pick_random(rng, &NAMES), content);
+    let md5 = Md5::of(pick_random(rng, &CONTENTS).as_bytes()).to_string();
     let variant = |kind| json!({"grayName": "v", "grayType": kind, "grayRuleExp": "10.0.0.1"});
     let more = match rng.random_range(0..12) {
         0 => json!({"md5": ""}),
@@ -49,7 +49,7 @@ fn random_request(rng: &mut StdRng, created: &[Value]) -> Value {
         json!({"propose": true}),
         json!({"atMs": at_ms}),
     ];
-    merge_json_objects(what, pick(rng, &routes))
+    merge_json_objects(what, pick_random(rng, &routes))
 }
 
 async fn visible_state(site: &ReleaseFixture) -> Vec<Value> {
@@ -90,13 +90,13 @@ async fn dry_run_matches_real_run() {
         site.add_user("tess", "test:*:*", "rw").await,
         site.add_user("nina", "*:*:*", "rw").await,
     ];
-    site.allow_emergencies("nina").await;
+    site.grant_emergency_role("nina").await;
     let (mut created, mut seen) = (Vec::new(), BTreeSet::new());
     for round in 0..ROUNDS {
         if round % 25 == 0 {
             let (namespace, mode) = (
-                pick(&mut rng, &NAMESPACES),
-                pick(&mut rng, &["off", "warn", "refuse"]),
+                pick_random(&mut rng, &NAMESPACES),
+                pick_random(&mut rng, &["off", "warn", "refuse"]),
             );
             site.send_admin_request(
                 "PUT",
@@ -110,7 +110,7 @@ async fn dry_run_matches_real_run() {
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", rule)
                 .await;
         }
-        let (user, request) = (pick(&mut rng, &users), random_request(&mut rng, &created));
+        let (user, request) = (pick_random(&mut rng, &users), random_request(&mut rng, &created));
         let about = format!("seed {seed}, round {round}: {request}");
         let before = visible_state(&site).await;
         let foreseen = site
@@ -145,10 +145,10 @@ async fn dry_run_matches_real_run() {
 
 /// Returns the method and target of a random change to the MCP server, the agent or the prompt `pay`.
 fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
-    let (namespace, version) = (pick(rng, &NAMESPACES), pick(rng, &["1.0.0", "1.0.1", "2.0.0"]));
+    let (namespace, version) = (pick_random(rng, &NAMESPACES), pick_random(rng, &["1.0.0", "1.0.1", "2.0.0"]));
     let (kind, text) = (
-        pick(rng, &["mcp", "agent", "prompt"]),
-        pick(rng, &["10.0.0.1", "10.0.0.2"]),
+        pick_random(rng, &["mcp", "agent", "prompt"]),
+        pick_random(rng, &["10.0.0.1", "10.0.0.2"]),
     );
     let named = |path| {
         format!("/v3/console/ai/{path}=pay&namespaceId={namespace}&version={version}&withRelease=true")
@@ -159,8 +159,8 @@ fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
         (0, _) => ("DELETE", named("prompt?promptKey")),
         (1, "mcp") => ("POST", named("mcp/offline?mcpName")),
         (1, "prompt") => ("POST", named("prompt/offline?promptKey")),
-        (2 | 3, "mcp" | "agent") => ("PUT", ai_target(kind, namespace, version, text)),
-        _ => ("POST", ai_target(kind, namespace, version, text)),
+        (2 | 3, "mcp" | "agent") => ("PUT", ai_publish_path(kind, namespace, version, text)),
+        _ => ("POST", ai_publish_path(kind, namespace, version, text)),
     };
     let routes = [
         "",
@@ -169,7 +169,7 @@ fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
         "&propose=true",
         "&atMs=4000000000000",
     ];
-    (verb, target + pick(rng, &routes))
+    (verb, target + pick_random(rng, &routes))
 }
 
 /// Returns the newest change and the entire visible state of the AI registry. Direct addresses are service instances.
@@ -203,7 +203,7 @@ async fn ai_registry_dry_run_matches_real_run() {
         site.add_user("tess", "test:*:ai/pay", "rw").await,
         site.add_user("nina", "*:*:ai/*", "rw").await,
     ];
-    site.allow_emergencies("nina").await;
+    site.grant_emergency_role("nina").await;
     let mut seen = BTreeSet::new();
     for round in 0..ROUNDS {
         if round == ROUNDS / 3 {
@@ -213,7 +213,7 @@ async fn ai_registry_dry_run_matches_real_run() {
             site.send_admin_request("PUT", "/v3/console/rnacos/approvals", &rules)
                 .await;
         }
-        let (user, (verb, target)) = (pick(&mut rng, &users), random_ai_request(&mut rng));
+        let (user, (verb, target)) = (pick_random(&mut rng, &users), random_ai_request(&mut rng));
         let about = format!("seed {seed}, round {round}: {verb} {target}");
         let before = ai_registry_state(&site).await;
         let foreseen = site.send(&user, verb, &format!("{target}&dryRun=true"), "").await;

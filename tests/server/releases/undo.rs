@@ -20,7 +20,7 @@ fn gray_version_change(name: &str, content: Option<&str>, address: &str) -> Valu
 }
 
 /// Creates a release with every kind of change. Returns its ID and the previous state.
-async fn release_everything(site: &ReleaseFixture) -> (Value, Vec<Value>) {
+async fn release_all_change_types(site: &ReleaseFixture) -> (Value, Vec<Value>) {
     let attributes =
         json!({"type": "yaml", "desc": "ask the shop team", "configTags": "t", "appName": "shop"});
     let first = [
@@ -49,7 +49,7 @@ async fn release_everything(site: &ReleaseFixture) -> (Value, Vec<Value>) {
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
     let site = ReleaseFixture::open().await;
-    let (id, before) = release_everything(&site).await;
+    let (id, before) = release_all_change_types(&site).await;
     let after = all_configs(&site).await;
     let undone = site
         .release(json!({"undo": {"namespaceId": "prod", "reason": "r7"}}))
@@ -72,7 +72,7 @@ async fn undo_restores_contents_attributes_gray_versions_and_deletions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_keeps_later_changes() {
     let site = ReleaseFixture::open().await;
-    let (id, mut expected) = release_everything(&site).await;
+    let (id, mut expected) = release_all_change_types(&site).await;
     site.release(json!({"changes": [config_change("prod", "new", Some("mine"))]}))
         .await;
     expected[2] = site.config("prod", "new").await;
@@ -96,11 +96,11 @@ async fn undo_keeps_later_changes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn undo_requires_permissions_and_respects_approval_rule() {
     let site = ReleaseFixture::open().await;
-    let (id, before) = release_everything(&site).await;
+    let (id, before) = release_all_change_types(&site).await;
     let after = all_configs(&site).await;
     let partly = site.add_user("paul", "prod:g:config/changed", "rw").await;
     let night = site.add_user("nina", "prod:*:*", "rw").await;
-    site.allow_emergencies("nina").await;
+    site.grant_emergency_role("nina").await;
     let undo = json!({"undo": {"releases": [id]}});
     assert_eq!(site.try_release(&partly, &undo).await.0, 403);
     let rule = "namespaceId=prod&rules=%5B%7B%22approvals%22%3A1%7D%5D";

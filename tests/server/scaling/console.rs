@@ -59,7 +59,7 @@ async fn every_node_reports_client_subscriptions() {
             ..SubscribeServiceRequest::default()
         })
         .await;
-    assert_eq!(subscribed.codes(), (200, 0));
+    assert_eq!(subscribed.result_and_error_code(), (200, 0));
     let ids = get(http[1], "/v3/admin/ns/client/list").await;
     let id = ids["data"][0].as_str().expect("a client");
     let of = |list: &str| format!("/v3/admin/ns/client/{list}?clientId={id}");

@@ -126,7 +126,7 @@ async fn diverged_node_is_reported_and_advised_repair_works() {
     }
 
     cluster.take_node(3).stop().await;
-    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_command_ok(ClusterAction::Remove { id: 3 }).await;
     cluster.join(3).await;
     cluster.wait_for_voters(&[1, 2, 3]).await;
     let view = wait_for_cluster_status(&cluster, "all are well again", ClusterView::is_healthy).await;

@@ -121,7 +121,7 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
 async fn wait_until_accepted(address: SocketAddr) -> Client {
     wait_until("it takes clients", async || {
         let mut client = Client::connect(address).await;
-        let codes = client.call_with_type("ServerCheckRequest", b"{}").await.codes();
+        let codes = client.call_with_type("ServerCheckRequest", b"{}").await.result_and_error_code();
         (codes == (200, 0)).then_some(client)
     })
     .await
@@ -154,7 +154,7 @@ async fn node_started_without_majority_accepts_clients() {
     let registered = client
         .call_with_type("InstanceRequest", instance.as_bytes())
         .await;
-    assert_eq!(registered.codes(), (200, 0));
+    assert_eq!(registered.result_and_error_code(), (200, 0));
     for name in ["c", "unheard-of"] {
         let query = format!(r#"{{"dataId":"{name}","group":"g","tenant":""}}"#);
         let response = client
@@ -162,7 +162,7 @@ async fn node_started_without_majority_accepts_clients() {
             .await
             .expect_response();
         let kind = response.type_name().to_owned();
-        let reported = (&*kind, CallOutcome::Response(response).codes());
+        let reported = (&*kind, CallOutcome::Response(response).result_and_error_code());
         // On a slow machine the query can arrive so late that the node already returns old configs.
         let old = name == "c" && reported == ("ConfigQueryResponse", (200, 0));
         assert!(

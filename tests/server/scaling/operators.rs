@@ -60,7 +60,7 @@ async fn any_node_lists_cluster_wide_subscribers() {
                 ..SubscribeServiceRequest::default()
             })
             .await;
-        assert_eq!(subscribed.codes(), (200, 0));
+        assert_eq!(subscribed.result_and_error_code(), (200, 0));
         clients.push((client, stream));
     }
     let target = "/v1/ns/service/subscribers?serviceName=g@@s";
@@ -108,7 +108,7 @@ async fn any_node_lists_cluster_wide_listeners() {
                 ..ConfigBatchListenRequest::default()
             })
             .await;
-        assert_eq!(listening.codes(), (200, 0));
+        assert_eq!(listening.result_and_error_code(), (200, 0));
         clients.push((client, stream));
     }
     let of_config = "/v1/cs/configs/listener?dataId=d&group=g&sampleTime=1";

@@ -37,7 +37,7 @@ async fn members_are_listed_until_removed() {
     cluster.add(start(first, Some("a:1")).await);
     wait_for_server_list(cluster.node(1), "a:1\n").await;
     for (id, address) in [(2, "b:2"), (3, "c:3")] {
-        cluster.add(start(Node::fresh(id).joining(cluster.peer_address()), Some(address)).await);
+        cluster.add(start(Node::with_empty_data_dir(id).with_join_address(cluster.peer_address()), Some(address)).await);
     }
     cluster.wait_for_voters(&[1, 2, 3]).await;
     for id in 1..=3 {
@@ -56,7 +56,7 @@ async fn members_are_listed_until_removed() {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\nc:3\n").await;
     }
     cluster.leader().await;
-    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_command_ok(ClusterAction::Remove { id: 3 }).await;
     for id in 1..=2 {
         wait_for_server_list(cluster.node(id), "a:1\nd:4\n").await;
     }

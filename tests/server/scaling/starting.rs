@@ -16,7 +16,7 @@ const CONFIG_COUNT: usize = 200;
 const CONTENT_BYTES: usize = 20_000;
 
 /// Writes configs with this prefix, and then a persistent instance.
-async fn write(address: SocketAddr, name: &str) {
+async fn write_test_data(address: SocketAddr, name: &str) {
     let content = "x".repeat(CONTENT_BYTES);
     for number in 0..CONFIG_COUNT {
         let body = format!("dataId={name}-{number}&group=g&content={content}");
@@ -49,11 +49,11 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
     };
     with_timeout("it catches up", knows).await;
     // The service registry may become ready slightly later than configs.
-    wait_until("it is ready", async || readiness(address, "x").await == 200).await;
+    wait_until("it is ready", async || readiness_status(address, "x").await == 200).await;
 }
 
 /// Returns the readiness status for a client with this user agent.
-async fn readiness(address: SocketAddr, program: &str) -> u16 {
+async fn readiness_status(address: SocketAddr, program: &str) -> u16 {
     let mut socket = TcpStream::connect(address).await.expect("a connection");
     let request = format!(
         "GET /nacos/v2/console/health/readiness HTTP/1.1\r\nhost: x\r\nuser-agent: {program}\r\nconnection: close\r\n\r\n"
@@ -91,22 +91,22 @@ async fn readiness_waits_for_registry_after_full_restart() {
     }
     let address = cluster.http_addresses()[0];
     wait_until("it is ready", async || {
-        readiness(address, "kube-probe/1.30").await == 200
+        readiness_status(address, "kube-probe/1.30").await == 200
     })
     .await;
     let (status, body) = call(address, "GET", list, "").await;
     assert_eq!(status, 503, "{body}");
-    assert_eq!(readiness(address, "a balancer").await, 500);
+    assert_eq!(readiness_status(address, "a balancer").await, 500);
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn restarted_member_reports_starting_instead_of_not_found() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    write(cluster.http_addresses()[0], "before").await;
+    write_test_data(cluster.http_addresses()[0], "before").await;
     cluster.wait_until_applied().await;
     let behind = cluster.take_node(3).stop_keeping_data().await;
-    write(cluster.http_addresses()[0], "meanwhile").await;
+    write_test_data(cluster.http_addresses()[0], "meanwhile").await;
     let back = behind.try_start().await.expect("it starts again");
     assert_never_reports_not_found(back.server().http_address(), "meanwhile").await;
     cluster.add(back);
@@ -116,8 +116,8 @@ async fn restarted_member_reports_starting_instead_of_not_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn new_member_reports_starting_instead_of_not_found() {
     let mut cluster = Cluster::start_with_voters(1, Tuning::default()).await;
-    write(cluster.http_addresses()[0], "before").await;
-    let new = Node::fresh(2).joining(cluster.peer_address());
+    write_test_data(cluster.http_addresses()[0], "before").await;
+    let new = Node::with_empty_data_dir(2).with_join_address(cluster.peer_address());
     let new = new.try_start().await.expect("it joins");
     assert_never_reports_not_found(new.server().http_address(), "before").await;
     cluster.add(new);
@@ -127,7 +127,7 @@ async fn new_member_reports_starting_instead_of_not_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn leaderless_node_serves_local_data_and_never_reports_not_found() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    write(cluster.http_addresses()[0], "before").await;
+    write_test_data(cluster.http_addresses()[0], "before").await;
     cluster.wait_until_applied().await;
     let last = cluster.take_node(3).stop_keeping_data().await;
     cluster.stop().await;

@@ -42,14 +42,14 @@ pub fn login_form(user: &str) -> String {
     format!("username={user}&password={PASSWORD}")
 }
 
-pub async fn token(server: &TestServer, user: &str) -> String {
+pub async fn access_token_for(server: &TestServer, user: &str) -> String {
     let response = server.post("/nacos/v1/auth/login", &login_form(user)).await;
     let body: Value = serde_json::from_str(&response.body).expect("a login response");
     assert_eq!(body["username"], user);
     body["accessToken"].as_str().expect("a token").to_owned()
 }
 
-pub async fn post(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
+pub async fn post_with_token(server: &TestServer, path: &str, form: &str, token: &str) -> HttpResponse {
     server.post(path, &format!("{form}&accessToken={token}")).await
 }
 
@@ -61,24 +61,24 @@ pub async fn create_user(
     resource: &str,
     action: &str,
 ) -> String {
-    let created = post(server, "/nacos/v1/auth/users", &login_form(name), admin).await;
+    let created = post_with_token(server, "/nacos/v1/auth/users", &login_form(name), admin).await;
     assert_eq!(
         created.body,
         r#"{"code":200,"message":null,"data":"create user ok!"}"#
     );
     let role = format!("role=of-{name}&username={name}");
     assert_eq!(
-        post(server, "/nacos/v1/auth/roles", &role, admin).await.status,
+        post_with_token(server, "/nacos/v1/auth/roles", &role, admin).await.status,
         200
     );
     let permission = format!("role=of-{name}&resource={resource}&action={action}");
     assert_eq!(
-        post(server, "/nacos/v1/auth/permissions", &permission, admin)
+        post_with_token(server, "/nacos/v1/auth/permissions", &permission, admin)
             .await
             .status,
         200
     );
-    token(server, name).await
+    access_token_for(server, name).await
 }
 
 /// Asserts that the table matches the file in `tests/fixtures`. `REWRITE=1` updates the file.

@@ -46,7 +46,7 @@ pub struct Node {
 }
 
 impl Node {
-    pub fn fresh(id: u64) -> Node {
+    pub fn with_empty_data_dir(id: u64) -> Node {
         Node {
             id,
             dir: Arc::new(tempfile::tempdir().expect("a directory")),
@@ -60,12 +60,12 @@ impl Node {
         }
     }
 
-    pub fn joining(mut self, server: String) -> Node {
+    pub fn with_join_address(mut self, server: String) -> Node {
         self.join = Some(server);
         self
     }
 
-    pub fn at_port(mut self, port: u16) -> Node {
+    pub fn with_port(mut self, port: u16) -> Node {
         self.port = port;
         self
     }
@@ -190,7 +190,7 @@ pub struct Cluster {
 impl Cluster {
     /// Starts a cluster of `count` voters with IDs starting at 1.
     pub async fn start_with_voters(count: u64, tuning: Tuning) -> Cluster {
-        let founder = Node::fresh(1)
+        let founder = Node::with_empty_data_dir(1)
             .with_tuning(tuning)
             .try_start()
             .await
@@ -207,9 +207,9 @@ impl Cluster {
     }
 
     pub async fn join(&mut self, id: u64) {
-        let node = Node::fresh(id)
+        let node = Node::with_empty_data_dir(id)
             .with_tuning(self.tuning)
-            .joining(self.peer_address());
+            .with_join_address(self.peer_address());
         self.add(node.try_start().await.expect("it joins"));
     }
 
@@ -322,7 +322,7 @@ impl Cluster {
     }
 
     /// Runs `rnacos cluster …` through the first node.
-    pub async fn run_action(&self, action: ClusterAction) -> Result<ClusterOutcome, Failure> {
+    pub async fn run_command(&self, action: ClusterAction) -> Result<ClusterOutcome, Failure> {
         let command = ClusterCommand {
             action,
             at: Some(self.peer_address()),
@@ -332,22 +332,22 @@ impl Cluster {
         with_timeout("the command ends", cluster::execute(&command, &settings.cluster)).await
     }
 
-    pub async fn run_action_ok(&self, action: ClusterAction) -> String {
-        match self.run_action(action.clone()).await {
+    pub async fn run_command_ok(&self, action: ClusterAction) -> String {
+        match self.run_command(action.clone()).await {
             Ok(ClusterOutcome::Done(reported)) => reported,
             other => panic!("{action:?}: {other:?}"),
         }
     }
 
-    pub async fn run_action_expecting_rejection(&self, action: ClusterAction) -> String {
-        match self.run_action(action.clone()).await {
+    pub async fn run_command_expecting_rejection(&self, action: ClusterAction) -> String {
+        match self.run_command(action.clone()).await {
             Err(Failure::Failed(reported)) => reported,
             other => panic!("{action:?}: {other:?}"),
         }
     }
 
     pub async fn cluster_status(&self) -> ClusterView {
-        match self.run_action(ClusterAction::Status).await {
+        match self.run_command(ClusterAction::Status).await {
             Ok(ClusterOutcome::View(view)) => *view,
             other => panic!("{other:?}"),
         }

@@ -45,7 +45,7 @@ impl CallOutcome {
     }
 
     /// `resultCode` and `errorCode` of the response.
-    pub fn codes(self) -> (i32, i32) {
+    pub fn result_and_error_code(self) -> (i32, i32) {
         let payload = self.expect_response();
         let json = json(&payload);
         let code = |name: &str| json[name].as_i64().and_then(|code| i32::try_from(code).ok());
@@ -92,7 +92,7 @@ impl Client {
         let id = client.server_check().await;
         let mut stream = client.open_stream().await;
         stream.send(&setup_request()).await;
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         (client, stream, id)
     }
 
@@ -105,13 +105,13 @@ impl Client {
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
         wait_until("the node accepts clients", async || {
-            client.call(&ServerCheckRequest::default()).await.codes().0 != 300
+            client.call(&ServerCheckRequest::default()).await.result_and_error_code().0 != 300
         })
         .await;
         let mut stream = client.open_stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
         stream.send_raw(setup).await.expect("the stream takes it");
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         (client, stream)
     }
 
@@ -312,7 +312,7 @@ pub fn setup_request() -> ConnectionSetupRequest<'static> {
 
 /// Encodes a payload with an arbitrary type and body as a frame.
 pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
-    fn field(tag: u8, bytes: &[u8]) -> Vec<u8> {
+    fn encode_field(tag: u8, bytes: &[u8]) -> Vec<u8> {
         let mut out = vec![tag];
         let mut rest = bytes.len();
         while rest >= 0x80 {
@@ -323,8 +323,8 @@ pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
         out.extend_from_slice(bytes);
         out
     }
-    let metadata = field(0x12, &field(0x1a, type_name.as_bytes()));
-    let body = field(0x1a, &field(0x12, body));
+    let metadata = encode_field(0x12, &encode_field(0x1a, type_name.as_bytes()));
+    let body = encode_field(0x1a, &encode_field(0x12, body));
     encode_grpc_frame(&[metadata, body].concat(), false)
 }
 

@@ -35,7 +35,7 @@ impl MockEntry {
         }
     }
 
-    fn values<'e>(&'e self, name: &'e str) -> impl Iterator<Item = &'e str> {
+    fn attribute_values<'e>(&'e self, name: &'e str) -> impl Iterator<Item = &'e str> {
         let found = self
             .attributes
             .iter()
@@ -221,7 +221,7 @@ fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
     let is_wanted = |name: &&str| wanted.iter().any(|one| one.eq_ignore_ascii_case(name));
     let attributes = names.into_iter().filter(is_wanted).map(|name| {
         let values: Vec<u8> = entry
-            .values(name)
+            .attribute_values(name)
             .flat_map(|value| encode_tlv(0x04, value.as_bytes()))
             .collect();
         encode_tlv(
@@ -243,7 +243,7 @@ fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
 fn matches_filter((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -> bool {
     let is_value = |name: &str, wanted: &str| {
         let wanted = wanted.to_lowercase();
-        entry.values(name).any(|value| value.to_lowercase() == wanted)
+        entry.attribute_values(name).any(|value| value.to_lowercase() == wanted)
     };
     match kind {
         0xa0 => split_elements(content)
@@ -281,7 +281,7 @@ fn matches_filter((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEn
 }
 
 fn has_member(group: &MockEntry, member: &str, all: &[MockEntry], steps: u8) -> bool {
-    group.values("member").any(|one| {
+    group.attribute_values("member").any(|one| {
         let inner = all.iter().find(|entry| entry.dn == one);
         one == member || steps > 0 && inner.is_some_and(|inner| has_member(inner, member, all, steps - 1))
     })

@@ -121,7 +121,7 @@ impl MockProvider {
     }
 
     /// Signs with a new key from now on.
-    pub fn change_key(&self, id: &str) {
+    pub fn rotate_signing_key(&self, id: &str) {
         *self.shared.key.lock().unwrap() = (id.to_owned(), new_key());
     }
 
@@ -157,7 +157,7 @@ impl MockProvider {
 
     /// Returns an access token for an application, with these claims in addition to the required ones, which they may
     /// override. It identifies a user only if they include `sub`.
-    pub fn token(&self, mut claims: Value) -> String {
+    pub fn issue_access_token(&self, mut claims: Value) -> String {
         if claims.get("sub").is_none() {
             claims["sub"] = Value::Null;
         }

@@ -17,7 +17,7 @@ use tempfile::TempDir;
 pub const RELEASED_FIXTURES_DIR: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../fixtures/released");
 
 /// Unpacks the data directories of a released version: `one` (single node) and `three` (cluster).
-pub fn unpack(release: &str) -> TempDir {
+pub fn unpack_release_fixture(release: &str) -> TempDir {
     let dir = TempDir::new().expect("a directory");
     let packed = Path::new(RELEASED_FIXTURES_DIR).join(format!("{release}.tar.gz"));
     let mut tar = Command::new("tar");

@@ -77,7 +77,7 @@ pub async fn wait_until<C: WaitCondition>(what: &str, mut check: impl AsyncFnMut
 
 /// Retries `attempt` until its result is good or `limit` has elapsed, and returns the last result. For tests that
 /// collect their failures and continue.
-pub async fn retry_with_limit<T>(
+pub async fn retry_with_timeout<T>(
     limit: Duration,
     mut attempt: impl AsyncFnMut() -> T,
     is_good: impl Fn(&T) -> bool,

@@ -92,7 +92,7 @@ pub(super) fn find_skill_dirs(dir: &Path) -> Result<(Vec<PathBuf>, Vec<String>),
 }
 
 /// Reads a skill directory. Returns its files and the skipped paths. With `takes_all`, only `.git` is skipped.
-pub(super) fn read(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), Failure> {
+pub(super) fn read_skill_files(dir: &Path, takes_all: bool) -> Result<(Files, Vec<String>), Failure> {
     let found = walk(dir, |path| {
         if takes_all {
             path.ends_with(".git")
@@ -142,7 +142,7 @@ fn normalize_separators(path: &str) -> String {
 
 /// Writes the files of a skill into a directory; their paths were validated during unpacking. Returns the
 /// existing files in the directory that are not part of the skill.
-pub(super) fn write(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
+pub(super) fn write_skill_files(dir: &Path, files: &Files) -> Result<Vec<String>, Failure> {
     let is_possible = |path: &&String| path.split('/').all(platform::is_valid_file_name);
     if let Some(path) = files.keys().find(|path| !is_possible(path)) {
         let reason = format!("nothing was written: {path} is not a valid file name on this system");

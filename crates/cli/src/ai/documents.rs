@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::mcp_file::{self, InvalidDocument, SERVER_SPEC_FIELD, invalid_document};
 use super::publishing::{AiWriteRequest, outcome_message};
-use super::{AiEntryKind, confirm, latest_version, not_found_message, not_latest_suffix};
+use super::{AiEntryKind, confirm_if_protected, latest_version, not_found_message, not_latest_version_hint};
 use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
 use crate::config::text_file::read_text;
 use crate::output::warn;
@@ -19,7 +19,7 @@ use domain::model::{NamespaceId, validate};
 use engine::settings::Settings;
 
 /// A version of an MCP server or an agent, read from a file.
-struct ReleaseDocument {
+struct McpOrAgentVersion {
     name: String,
     version: String,
     /// Parameters of the release request, by name.
@@ -28,7 +28,7 @@ struct ReleaseDocument {
 
 /// Checks the `url` of an agent card. The server reads the addresses from `supportedInterfaces`, so it would drop a
 /// `url` that is not listed there.
-fn check_url(card: &Object) -> Result<(), InvalidDocument> {
+fn check_agent_card_url(card: &Object) -> Result<(), InvalidDocument> {
     let interfaces = domain::ai::array_field(card, "supportedInterfaces");
     match string_field(card, "url") {
         Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
@@ -40,12 +40,12 @@ fn check_url(card: &Object) -> Result<(), InvalidDocument> {
     }
 }
 
-impl ReleaseDocument {
-    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<ReleaseDocument, Failure> {
+impl McpOrAgentVersion {
+    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<McpOrAgentVersion, Failure> {
         let (json, shown) = (read_text(file)?.text, file.display());
         let given: Object = serde_json::from_str(&json)
             .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
-        ReleaseDocument::from_json_object(kind, given, namespace).map_err(
+        McpOrAgentVersion::from_json_object(kind, given, namespace).map_err(
             |InvalidDocument {
                  location_hint,
                  reason,
@@ -61,7 +61,7 @@ impl ReleaseDocument {
         kind: AiEntryKind,
         given: Object,
         namespace: &str,
-    ) -> Result<ReleaseDocument, InvalidDocument> {
+    ) -> Result<McpOrAgentVersion, InvalidDocument> {
         let (main, parts) = match kind {
             AiEntryKind::Agent => (
                 "agentCard",
@@ -103,9 +103,9 @@ impl ReleaseDocument {
             ));
         }
         if kind == AiEntryKind::Agent {
-            check_url(&document)?;
+            check_agent_card_url(&document)?;
         }
-        Ok(ReleaseDocument {
+        Ok(McpOrAgentVersion {
             name: name.to_owned(),
             version: version.to_owned(),
             parts,
@@ -140,7 +140,7 @@ pub(super) async fn put(
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let mut document = ReleaseDocument::read(kind, file, &place.namespace)?;
+    let mut document = McpOrAgentVersion::read(kind, file, &place.namespace)?;
     let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
     let what = format!(
         "version {} of {} {}",
@@ -148,7 +148,7 @@ pub(super) async fn put(
         kind.display_name(),
         document.name
     );
-    confirm(&context, "release", &what, &route)?;
+    confirm_if_protected(&context, "release", &what, &route)?;
     let before = latest_version(&mut context, kind, &document.name, place).await?;
     let before = before.filter(|before| *before != document.version);
     let is_latest = document.set_latest(before.as_deref(), as_latest);
@@ -197,7 +197,7 @@ pub(super) async fn put(
 
 /// Describes which version is the latest after `document` was released. Warns if `previous` remains the
 /// latest.
-fn latest_version_message(document: &ReleaseDocument, previous: Option<&str>, is_latest: bool) -> String {
+fn latest_version_message(document: &McpOrAgentVersion, previous: Option<&str>, is_latest: bool) -> String {
     let is_draft = document
         .parts
         .get("createDraft")
@@ -210,7 +210,7 @@ fn latest_version_message(document: &ReleaseDocument, previous: Option<&str>, is
             warn(format_args!(
                 "version {previous} remains the latest; use --latest to mark {version} as the latest"
             ));
-            not_latest_suffix(previous)
+            not_latest_version_hint(previous)
         }
         None => String::new(),
     }

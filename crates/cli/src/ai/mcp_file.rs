@@ -54,7 +54,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
                 format!("{SERVER_SPEC_FIELD} must be a JSON object"),
             ));
         }
-        None => parse_bare_server(given, namespace)?,
+        None => parse_server_spec(given, namespace)?,
     };
     let is_of_registry = ["$schema", "remotes", "packages"]
         .iter()
@@ -76,7 +76,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     }
     check_front_endpoints(&server)?;
     if is_of_registry && string_field(&server, "protocol").is_none() {
-        if let Some(endpoint) = add_remotes(&mut server)? {
+        if let Some(endpoint) = add_endpoints_from_remotes(&mut server)? {
             parts.entry(ENDPOINT_SPEC_FIELD).or_insert(endpoint);
         }
     } else if let Some(name) = server
@@ -127,7 +127,7 @@ fn is_misspelled_field(name: &str) -> bool {
 }
 
 /// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
-fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
+fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
         .into_iter()
@@ -165,7 +165,7 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
 
 /// Extends a `server.json` with the protocol and address fields that Nacos clients read. Returns the
 /// `endpointSpecification` if the server has an address without variables.
-fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
+fn add_endpoints_from_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
     for remote in array_field(server, "remotes") {
         let protocol = match remote["type"].as_str() {
@@ -220,7 +220,7 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let given =
         addresses(server).filter(|given| !given.is_empty() && string_field(server, "protocol").is_some());
     let mut derived = server.clone();
-    let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
+    let Some(given) = given.filter(|_| matches!(add_endpoints_from_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
     };
     let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; \

@@ -70,7 +70,7 @@ impl Promotion {
                 Err(error) => return Err(error.into()),
             };
             for name in names.iter().filter(|name| wanted.matches(name)) {
-                match plan.compare(context, kind, from, name).await {
+                match plan.plan_entry(context, kind, from, name).await {
                     Err(ClientError::NotAllowed(reason)) => {
                         plan.skipped.push(format!("{} {name}: {reason}", kind.as_str()))
                     }
@@ -105,7 +105,7 @@ impl Promotion {
         Ok(plan)
     }
 
-    async fn compare(
+    async fn plan_entry(
         &mut self,
         context: &mut Context,
         kind: Kind,
@@ -247,7 +247,7 @@ impl Promotion {
 pub(crate) async fn adapt_content_to_target(
     context: &mut Context,
     from: &str,
-    to: client::Key<'_>,
+    to: client::ResourceKey<'_>,
     content: String,
 ) -> Result<String, Failure> {
     let (namespace, group, _) = to;
@@ -258,7 +258,7 @@ pub(crate) async fn adapt_content_to_target(
             .is_some_and(|enabled| *enabled == false)
     };
     if group == mcp::MCP_SUMMARY_GROUP
-        && let Some(there) = context.client.config(to).await?
+        && let Some(there) = context.client.get_config(to).await?
         && McpServerSummary::parse(there.content.as_bytes()).is_some_and(|there| is_off(&there))
         && let Some(mut summary) =
             McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))

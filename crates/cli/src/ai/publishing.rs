@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::Value;
 
-use crate::release::{proposal_suffix, unsupported_release_mode_error};
+use crate::release::{proposal_message_suffix, unsupported_release_mode_error};
 use crate::{Context, Failure};
 use client::{ReleaseOptions, ReleaseResult};
 
@@ -69,7 +69,7 @@ pub(super) fn outcome_message(
     released: &ReleaseResult,
     route: &ReleaseOptions,
 ) -> String {
-    let ([verb, done], about) = (verbs, proposal_suffix(released, route));
+    let ([verb, done], about) = (verbs, proposal_message_suffix(released, route));
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, true) => format!("would propose to {verb} {what}{about}"),
         (true, false) => format!("would {verb} {what}"),
@@ -142,7 +142,7 @@ impl NewVersion<'_> {
         if !is_new && released.proposal.is_some() {
             message.push_str(&format!(
                 "; proposed its settings{}",
-                proposal_suffix(&released, route)
+                proposal_message_suffix(&released, route)
             ));
         }
         Ok(VersionPublishResult {

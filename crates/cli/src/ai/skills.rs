@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use super::{directory, publish};
+use super::{directory, publish_version};
 use crate::arguments::ai::{NamespaceTarget, SkillPushCommand};
 use crate::output::format_count;
 use crate::{CommandResult, Context, Failure, Output, release};
@@ -62,7 +62,7 @@ async fn push_skill(
     names: &mut BTreeSet<String>,
 ) -> Result<(String, ReleaseResult), Failure> {
     let refused = |error: InvalidSkill| Failure::Failed(format!("{}: {error}", dir.display()));
-    let (files, left_out) = directory::read(dir, pushed.all)?;
+    let (files, left_out) = directory::read_skill_files(dir, pushed.all)?;
     let found = Skill::from_files(files).map_err(refused)?;
     if !names.insert(found.name.clone()) {
         return Err(refused(InvalidSkill::DuplicateName(found.name)));
@@ -78,7 +78,7 @@ async fn push_skill(
         (None, version) => version.clone().unwrap_or_default(),
     };
     let packed = skill::pack_files(&found.files, "").map_err(refused)?;
-    let mut created = publish(
+    let mut created = publish_version(
         context,
         &found.name,
         params,
@@ -126,7 +126,7 @@ pub(super) async fn get(
         .into_iter()
         .map(|(path, file)| (inside(path), file))
         .collect();
-    let others = directory::write(&dir, &files)?;
+    let others = directory::write_skill_files(&dir, &files)?;
     let mut output = format!("wrote {} to {}", format_count(files.len(), "file"), dir.display());
     if !others.is_empty() {
         output.push_str(&format!(

@@ -56,7 +56,7 @@ pub(crate) struct DeleteOptions {
 
 /// The subcommands shared by MCP servers and agents.
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
-pub(crate) enum DocumentCommand {
+pub(crate) enum McpOrAgentCommand {
     /// List MCP servers or agents.
     Ls {
         /// List only names that contain this string.

@@ -3,12 +3,12 @@
 use super::cluster::ClusterAction;
 use super::*;
 
-fn parse_args(arguments: &[&str], environment: &[(&str, &str)]) -> Result<ParsedCommandLine, Refusal> {
+fn parse_args(arguments: &[&str], environment: &[(&str, &str)]) -> Result<ParsedCommandLine, ArgumentsError> {
     let all = std::iter::once("rnacos").chain(arguments.iter().copied());
     let environment = environment
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    read(
+    parse_command_line(
         all,
         environment.collect(),
         |_| Err(io::ErrorKind::NotFound.into()),
@@ -17,7 +17,7 @@ fn parse_args(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed
 
 fn help(arguments: &[&str]) -> String {
     match parse_args(arguments, &[]) {
-        Err(Refusal::CommandLine(help)) => help.to_string(),
+        Err(ArgumentsError::CommandLine(help)) => help.to_string(),
         other => panic!("help expected, got {other:?}"),
     }
 }
@@ -112,7 +112,7 @@ fn cluster_commands_are_parsed() {
         &["cluster", "status", "--at", "nowhere"],
     ] {
         assert!(
-            matches!(parse_args(wrong, &[]), Err(Refusal::CommandLine(_))),
+            matches!(parse_args(wrong, &[]), Err(ArgumentsError::CommandLine(_))),
             "{wrong:?}"
         );
     }
@@ -184,12 +184,12 @@ fn server_accepts_cli_environment_variables() {
 
 fn help_output(arguments: &[&str]) -> String {
     let arguments = ["rnacos"].iter().chain(arguments).copied();
-    match read(
+    match parse_command_line(
         arguments,
         BTreeMap::new(),
         |_| Err(io::ErrorKind::NotFound.into()),
     ) {
-        Err(Refusal::CommandLine(error)) if !error.use_stderr() => error.to_string(),
+        Err(ArgumentsError::CommandLine(error)) if !error.use_stderr() => error.to_string(),
         other => panic!("no help: {other:?}"),
     }
 }

@@ -17,7 +17,7 @@ pub(crate) enum WebhookCommand {
         /// URL of the receiver.
         address: String,
         #[command(flatten)]
-        change: HookArguments,
+        change: WebhookOptions,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -34,7 +34,7 @@ pub(crate) enum WebhookCommand {
         #[arg(long, value_name = "BOOL")]
         on: Option<bool>,
         #[command(flatten)]
-        change: HookArguments,
+        change: WebhookOptions,
         #[command(flatten)]
         server: ConnectionArgs,
     },
@@ -66,7 +66,7 @@ pub(crate) enum WebhookCommand {
 
 /// The options of a webhook: its name, its event filter and its message format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub(crate) struct HookArguments {
+pub(crate) struct WebhookOptions {
     /// Name of the webhook [default: the host of the address].
     #[arg(long)]
     pub(crate) name: Option<String>,

@@ -38,7 +38,7 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
         return vec![unreachable_leader_advice(follower, reports)];
     }
-    if configuration.has_quorum(|id| report_of(id).is_some_and(has_effective_vote)) {
+    if configuration.has_quorum(|id| report_of(id).is_some_and(counts_toward_quorum)) {
         return Vec::new();
     }
     let missing: Vec<(NodeId, &StatusError)> = reports
@@ -62,9 +62,9 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     if configuration.has_quorum(|id| report_of(id).is_some()) {
         let doubtful = configuration.voters.iter().copied();
         let doubtful: Vec<NodeId> = doubtful
-            .filter(|id| report_of(*id).is_some_and(|report| !has_effective_vote(report)))
+            .filter(|id| report_of(*id).is_some_and(|report| !counts_toward_quorum(report)))
             .collect();
-        return vec![suspect_members_advice(&doubtful, &silent)];
+        return vec![possible_data_loss_advice(&doubtful, &silent)];
     }
     let best = heard().max_by_key(|report| (report.status.committed, report.status.last));
     let best = best.map_or(&base.identity, |report| &report.identity);
@@ -145,12 +145,12 @@ fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -
 }
 
 /// Whether the node's vote counts towards a majority.
-fn has_effective_vote(report: &StatusReport) -> bool {
+fn counts_toward_quorum(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
 /// Returns advice for when there is no quorum without the members that may have lost data.
-fn suspect_members_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
+fn possible_data_loss_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
     let doubtful = format_node_ids(doubtful.iter().copied());
     let cause = format!(

@@ -47,7 +47,7 @@ pub(super) async fn add(operator: &ClusterAdminClient, id: u64, address: &str) -
             "changed the address of node {id} to {address} (was {})",
             known.address
         )),
-        LeaderResponse::Rejected { rejection, .. } => Err(rejection_failure(&rejection)),
+        LeaderResponse::Rejected { rejection, .. } => Err(rejection_to_error(&rejection)),
     }
 }
 
@@ -100,7 +100,7 @@ pub(super) async fn remove(operator: &ClusterAdminClient, id: u64) -> Result<Str
             rejection,
             maybe_done: true,
         } if rejection.reason == CallRejectionReason::Core(Refusal::UnknownMember(id)) => {}
-        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_failure(&rejection)),
+        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_to_error(&rejection)),
     }
     let is_out = |report: &StatusReport| {
         let configuration = &report.status.configuration;
@@ -140,7 +140,7 @@ pub(super) async fn transfer(operator: &ClusterAdminClient, id: Option<u64>) -> 
     }
     match operator.call_leader(&Call::Transfer(to)).await? {
         LeaderResponse::Done => {}
-        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_failure(&rejection)),
+        LeaderResponse::Rejected { rejection, .. } => return Err(rejection_to_error(&rejection)),
     }
     let after = operator
         .wait_for_leader_status("the leader stepped down, but no new leader was found", |report| {
@@ -184,7 +184,7 @@ async fn leader_status(operator: &ClusterAdminClient) -> Result<StatusReport, Fa
     }
 }
 
-fn rejection_failure(rejected: &CallRejection) -> Failure {
+fn rejection_to_error(rejected: &CallRejection) -> Failure {
     Failure::Failed(format!("{}; nothing was changed", rejected.sentence))
 }
 

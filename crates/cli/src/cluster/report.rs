@@ -94,7 +94,7 @@ pub struct MemberView {
 }
 
 /// Queries one member, then the leader that it reports, then all members.
-pub(super) async fn collect_view(operator: &ClusterAdminClient) -> Result<ClusterView, Failure> {
+pub(super) async fn fetch_cluster_view(operator: &ClusterAdminClient) -> Result<ClusterView, Failure> {
     let first = operator.status_from_any_seed().await?;
     let mut base = first.clone();
     // Only the leader knows the current membership; an isolated or removed member has a stale one. If a member turns
@@ -254,7 +254,7 @@ pub(super) fn build_cluster_view(
         attention.push(advice::membership_source_message(base, is_explained));
     }
     attention.extend(cause);
-    if !is_in_configuration(&status.configuration, first) {
+    if !is_cluster_member(&status.configuration, first) {
         let id = first.identity.node_id;
         attention.push(format!(
             "node {id}, which was contacted first, is not (or no longer) a member of this cluster; stop it, or empty \
@@ -334,7 +334,7 @@ fn collect_divergences(reports: &MemberReports) -> BTreeMap<(NodeId, bool), Dive
     all
 }
 
-fn is_in_configuration(configuration: &Configuration, report: &StatusReport) -> bool {
+fn is_cluster_member(configuration: &Configuration, report: &StatusReport) -> bool {
     configuration.member_incarnation(report.identity.node_id) == Some(report.identity.incarnation)
 }
 

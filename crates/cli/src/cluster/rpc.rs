@@ -53,7 +53,7 @@ pub(super) enum LeaderResponse {
 
 impl ClusterAdminClient {
     pub(super) fn new(token: ClusterToken, seed_addresses: Vec<String>) -> ClusterAdminClient {
-        let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
+        let credentials = Credentials::new(token, CallerKind::Operator, Identity::for_cli_command());
         ClusterAdminClient {
             credentials,
             seed_addresses,
@@ -127,7 +127,7 @@ impl ClusterAdminClient {
         let mut search = LeaderSearch::new(&self.seed_addresses);
         let mut maybe_done = false;
         loop {
-            let address = search.next().await;
+            let address = search.next_address().await;
             match self
                 .call(&address, ExpectedPeer::default(), call, CHANGE_ATTEMPT_TIMEOUT)
                 .await
@@ -174,7 +174,7 @@ impl ClusterAdminClient {
         let deadline = clock::now() + OPERATION_TIMEOUT;
         let mut search = LeaderSearch::new(&self.seed_addresses);
         loop {
-            let address = search.next().await;
+            let address = search.next_address().await;
             match self.status(&address, ExpectedPeer::default()).await {
                 Ok(report) => {
                     search.add_members(&report);
@@ -242,7 +242,7 @@ impl LeaderSearch {
 
     /// Returns the next address to try. Sleeps first, unless this is the first attempt or a redirect to the
     /// leader.
-    async fn next(&mut self) -> String {
+    async fn next_address(&mut self) -> String {
         if let Some(hint) = self.hint.take()
             && self.redirects < REDIRECTS_MAX
         {

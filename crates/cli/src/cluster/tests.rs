@@ -386,7 +386,7 @@ fn status_report(id: u64, role: RoleKind) -> StatusReport {
             boot: Boot(4),
             feature_level: 1,
             address: format!("node-{id}:9848"),
-            ..Identity::operator()
+            ..Identity::for_cli_command()
         },
         status: Status {
             term: Term(7),

@@ -9,7 +9,7 @@ use crate::hints::missing_config_message;
 use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Output};
-use client::{Key, Listener, Listeners};
+use client::{ResourceKey, Listener, Listeners};
 use domain::model::Md5;
 use engine::clock;
 
@@ -17,9 +17,9 @@ use engine::clock;
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Lists the listeners of a config. Clients can listen to a config that does not exist yet.
-pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResult {
-    let found = context.client.listeners(config_key(name)).await?;
-    let is_missing = context.client.config(config_key(name)).await?.is_none();
+pub(super) async fn list_listeners(mut context: Context, name: &ConfigName) -> CommandResult {
+    let found = context.client.list_config_listeners(config_key(name)).await?;
+    let is_missing = context.client.get_config(config_key(name)).await?.is_none();
     if is_missing {
         warn(missing_config_message(&mut context.client, config_key(name)).await);
     }
@@ -46,9 +46,9 @@ pub(super) async fn list(mut context: Context, name: &ConfigName) -> CommandResu
 
 /// Waits until every listener has the new content, and lists the listeners that time out. `before` contains
 /// the listeners from before the publish; any that have since stopped listening count as not updated.
-pub(super) async fn wait(
+pub(super) async fn wait_for_listeners(
     mut context: Context,
-    key: Key<'_>,
+    key: ResourceKey<'_>,
     content: &str,
     seconds: u64,
     before: &Listeners,
@@ -57,7 +57,7 @@ pub(super) async fn wait(
     let until = clock::now() + Duration::from_secs(seconds);
     let progress = Progress::new(Some(before.listening as u64), Unit::Clients);
     loop {
-        let now = context.client.listeners(key).await?;
+        let now = context.client.list_config_listeners(key).await?;
         progress.set_position(now.current as u64);
         // A node that has not applied the new version yet still reports the old one as the newest.
         let is_applied = now.md5 == md5;
@@ -78,14 +78,14 @@ fn outdated_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
     let old = now.clients.iter().filter(|client| !client.is_current);
     let mut late: Vec<_> = old.map(listener_label).collect();
     if before.clients.len() == before.listening && now.clients.len() == now.listening {
-        late.extend(departed_listeners(before, now));
+        late.extend(disconnected_listeners(before, now));
     }
     late
 }
 
 /// Returns the clients that no longer listen. A reconnected client has a new ID and a long poll has none, so clients
 /// are counted by address.
-fn departed_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
+fn disconnected_listeners(before: &Listeners, now: &Listeners) -> Vec<String> {
     let mut there: BTreeMap<&str, usize> = BTreeMap::new();
     for client in &now.clients {
         *there.entry(&client.ip).or_default() += 1;

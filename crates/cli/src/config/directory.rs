@@ -98,7 +98,7 @@ pub(crate) async fn load(mut context: Context, dir: &Path, namespace: &str) -> R
     }
     // A push creates the namespace only if there is a config to publish.
     if !namespace_exists(&mut context, namespace).await? {
-        context.client.add_namespace(namespace, namespace, "").await?;
+        context.client.create_namespace(namespace, namespace, "").await?;
     }
     context.offers_undo = false;
     let options = DirectoryOptions {
@@ -290,7 +290,7 @@ async fn pull_config(
         Some(attributes) if is_equal => (None, *attributes),
         _ => {
             // `None`: the config was deleted after the listing. The next pull will handle this.
-            let Some(config) = context.client.config(key).await? else {
+            let Some(config) = context.client.get_config(key).await? else {
                 return Ok(());
             };
             if config.is_decrypted {
@@ -361,7 +361,7 @@ async fn files_to_prune(
         }
         // A paginated list can miss a config if others are deleted while it is read.
         let key = (options.namespace.as_str(), name.0.as_str(), name.1.as_str());
-        if context.client.config(key).await?.is_none() {
+        if context.client.get_config(key).await?.is_none() {
             shown.push_str(&format!("- {}/{}\n", name.0, name.1));
             gone.insert(name, file.path);
         }

@@ -16,7 +16,7 @@ use engine::platform;
 /// Opens the config in an editor, repeatedly if there are conflicts, until the result is published or nothing was
 /// changed.
 pub(super) async fn edit(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
-    let mut there = context.client.config(config_key(name)).await?;
+    let mut there = context.client.get_config(config_key(name)).await?;
     let file = EditorTempFile::new(&name.data_id)?;
     let mut text = content_or_empty(&there).to_owned();
     let mut has_markers = false;
@@ -88,7 +88,7 @@ async fn publish(
             Err(Failure::Client(ClientError::Conflict(reason))) => reason,
             Err(failure) => return Err(failure),
         };
-        let now = context.client.config(config_key(name)).await?;
+        let now = context.client.get_config(config_key(name)).await?;
         if now == *there {
             return Err(ClientError::Conflict(rejection).into());
         }
@@ -112,7 +112,7 @@ async fn publish_if_unchanged(
     there: Option<&Config>,
     text: &str,
 ) -> Result<ReleaseResult, Failure> {
-    let now = context.client.config(config_key(name)).await?;
+    let now = context.client.get_config(config_key(name)).await?;
     if there.map(|there| &there.md5) != now.as_ref().map(|now| &now.md5) {
         return Err(ClientError::Conflict("the config was modified concurrently".to_owned()).into());
     }

@@ -54,7 +54,7 @@ impl DesiredConfig {
     }
 
     /// Describes the difference if the content differs from the server's only in invisible characters.
-    fn invisible_difference(&self, there: Option<Md5Hex>) -> Option<&'static str> {
+    fn describe_whitespace_diff(&self, there: Option<Md5Hex>) -> Option<&'static str> {
         let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
         if is_there(with_lf.clone()) || is_there(with_lf.replace('\n', "\r\n")) {
@@ -136,7 +136,7 @@ impl PublishPlan {
             }
             match listed {
                 None => plan.new.push(one),
-                Some(listed) => plan.compare(context, namespace, one, listed).await?,
+                Some(listed) => plan.plan_existing_config(context, namespace, one, listed).await?,
             }
         }
         if let Some(excluded) = prune {
@@ -151,7 +151,7 @@ impl PublishPlan {
     }
 
     /// Adds a config to the plan according to how it differs from the server's version.
-    async fn compare(
+    async fn plan_existing_config(
         &mut self,
         context: &mut Context,
         namespace: &str,
@@ -162,14 +162,14 @@ impl PublishPlan {
         // Nacos list responses omit some fields.
         if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
             let key = (namespace, current.group.as_str(), current.data_id.as_str());
-            let known = context.client.config(key).await?.unwrap_or_default();
+            let known = context.client.get_config(key).await?.unwrap_or_default();
             current.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
             current.attributes = Some(Box::new(known.attributes));
         }
         let has_text = desired.has_same_content(&current);
         let differences = match &current.attributes {
             Some(known) if has_attributes => {
-                desired.attributes.clone().with_fallback(known).differences(known)
+                desired.attributes.clone().with_fallback(known).differing_attribute_names(known)
             }
             _ => Vec::new(),
         };
@@ -187,7 +187,7 @@ impl PublishPlan {
         } else if is_encrypted && !has_own_key {
             "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
-            let invisible = desired.invisible_difference(current.md5);
+            let invisible = desired.describe_whitespace_diff(current.md5);
             invisible.unwrap_or_default().to_owned()
         };
         self.changed.push(ChangedConfig {
@@ -241,7 +241,7 @@ impl PublishPlan {
         namespace: &str,
         how: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
-        let limits = context.client.limits().await?;
+        let limits = context.client.fetch_limits().await?;
         let mut rejected: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
         for one in self.new.iter().chain(self.changed.iter().map(|it| &it.desired)) {
             if let Err(reason) = limits.check_config(&one.content, &one.attributes) {
@@ -261,7 +261,7 @@ impl PublishPlan {
         } else {
             written.as_slice()
         };
-        let not_allowed = context.client.denied_writes(namespace, written).await?;
+        let not_allowed = context.client.find_unwritable_configs(namespace, written).await?;
         rejected.extend(
             not_allowed
                 .iter()
@@ -272,7 +272,7 @@ impl PublishPlan {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;
             }
-            match context.client.config((namespace, &one.group, &one.data_id)).await {
+            match context.client.get_config((namespace, &one.group, &one.data_id)).await {
                 Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", one.name())),
                 found => drop(found?),
             }
@@ -405,7 +405,7 @@ async fn execute_plan(
     // Validate with a server-side dry run first, unless the actual publish would also fail before any prompt or write.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
-            .release(&mut context, namespace, how.message, &route.dry_run())
+            .publish_in_batches(&mut context, namespace, how.message, &route.dry_run())
             .await?;
         if all == 0 || route.is_dry_run {
             return Ok(done(
@@ -418,9 +418,9 @@ async fn execute_plan(
     }
     context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
     if is_new {
-        context.client.add_namespace(namespace, namespace, "").await?;
+        context.client.create_namespace(namespace, namespace, "").await?;
     }
-    match plan.release(&mut context, namespace, how.message, route).await? {
+    match plan.publish_in_batches(&mut context, namespace, how.message, route).await? {
         Some(released) => return Ok(done(&context, &released)),
         None if route.needs_login() => return Err(unsupported_release_mode_error()),
         None => {}
@@ -468,7 +468,7 @@ async fn prepare_publish(
         Some(planned) => {
             let known = context
                 .client
-                .config(key)
+                .get_config(key)
                 .await?
                 .ok_or_else(|| changed("deleted"))?;
             if planned.md5.is_some() && planned.md5() != known.md5 {
@@ -515,7 +515,7 @@ async fn delete_planned_config(
     one: &ListedConfig,
 ) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
-    match context.client.config(key).await? {
+    match context.client.get_config(key).await? {
         None => Ok(()),
         Some(there) if one.md5.is_some() && there.md5 != one.md5() => Err(ClientError::Conflict(
             "not deleted because the config was modified concurrently".to_owned(),

@@ -8,7 +8,7 @@ use crate::arguments::config::UndoCommand;
 use crate::release::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
-use domain::config::has_reason;
+use domain::config::message_contains_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
 const CHANGE_GAP_MAX_MS: i64 = 2_000;
@@ -38,7 +38,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
     };
     let Some(mut undone) = context
         .client
-        .undo(namespace, wanted, &reason, &route.dry_run())
+        .revert_releases(namespace, wanted, &reason, &route.dry_run())
         .await?
     else {
         let (namespace, message) = namespace.zip(message).ok_or_else(unknown)?;
@@ -48,7 +48,7 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         context.confirm_changes(&describe_revert(&undone), command.yes)?;
         let done = context
             .client
-            .undo(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
+            .revert_releases(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
             .await?;
         undone = done.ok_or_else(unknown)?;
     }
@@ -172,10 +172,10 @@ async fn last_release(
     let mut released = Vec::new();
     for listed in context.client.configs_with_attributes(namespace).await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
-        let changes = context.client.history(key).await?;
+        let changes = context.client.fetch_config_history(key).await?;
         let changes = changes.into_iter().filter(|change| !change.is_variant);
         let mut changes = changes.enumerate();
-        let Some((position, change)) = changes.find(|(_, change)| has_reason(&change.message, message))
+        let Some((position, change)) = changes.find(|(_, change)| message_contains_reason(&change.message, message))
         else {
             continue;
         };

@@ -6,7 +6,7 @@ use super::proposals::escape_lines;
 use super::text_file::read_config;
 use super::{config_key, delivery, full_name, get_existing_config, unified_diff};
 use crate::arguments::config::{ConfigName, PutCommand};
-use crate::release::{self, local_dry_run_result, proposal_suffix, unsupported_release_mode_error};
+use crate::release::{self, local_dry_run_result, proposal_message_suffix, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{
     Attributes, ClientError, Condition, Config, ConfigChange, NewConfig, ReleaseOptions, ReleaseResult,
@@ -50,14 +50,14 @@ impl<'a> ChangeOptions<'a> {
             return Ok(ReleaseResult::default());
         }
         let change = ConfigChange::publish(&name.place.group, &name.data_id, new);
-        self.release(context, name, change)
+        self.send_as_release(context, name, change)
             .await?
             .ok_or_else(unsupported_release_mode_error)
     }
 
     /// Sends the change through the release API. Returns `None` if the server does not have that API; a dry run then
     /// reports this.
-    async fn release(
+    async fn send_as_release(
         self,
         context: &mut Context,
         name: &ConfigName,
@@ -66,7 +66,7 @@ impl<'a> ChangeOptions<'a> {
         let (namespace, changes) = (&name.place.namespace, [change]);
         let released = context
             .client
-            .release(namespace, &changes, self.message, self.release_options)
+            .publish_release(namespace, &changes, self.message, self.release_options)
             .await?;
         match released {
             None if self.release_options.is_dry_run => local_dry_run_result(self.release_options).map(Some),
@@ -96,19 +96,19 @@ impl<'a> ChangeOptions<'a> {
         format!(
             "{verb} {}{}",
             full_name(name),
-            proposal_suffix(released, self.release_options)
+            proposal_message_suffix(released, self.release_options)
         )
     }
 
     /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
-    fn confirm(self, context: &Context, shown: &str) -> Result<(), Failure> {
+    fn confirm_if_protected(self, context: &Context, shown: &str) -> Result<(), Failure> {
         match (
             self.release_options.is_dry_run,
             self.release_options.becomes_proposal(),
         ) {
             (true, _) => Ok(()),
             (false, true) => {
-                let when = proposal_suffix(&ReleaseResult::default(), self.release_options);
+                let when = proposal_message_suffix(&ReleaseResult::default(), self.release_options);
                 context.confirm_write(&format!("propose{when}: {}", escape_lines(shown)))
             }
             (false, false) => context.confirm_write(shown),
@@ -160,9 +160,9 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     let Some(seconds) = command.wait else {
         return put(&mut context, name, &new, how).await;
     };
-    let before = context.client.listeners(config_key(name)).await?;
+    let before = context.client.list_config_listeners(config_key(name)).await?;
     let mut output = put(&mut context, name, &new, how).await?;
-    let arrived = delivery::wait(context, config_key(name), &file.text, seconds, &before).await?;
+    let arrived = delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
     output.text.extend_from_slice(&arrived.text);
     output.exit = arrived.exit;
     Ok(output)
@@ -188,7 +188,7 @@ pub(super) async fn rollback(
     how: ChangeOptions<'_>,
 ) -> CommandResult {
     let (content, attributes) = match version {
-        Some(version) => context.client.version(config_key(name), version).await?,
+        Some(version) => context.client.fetch_history_version(config_key(name), version).await?,
         None => previous_version(&mut context, name).await?,
     };
     let new = NewContent {
@@ -203,7 +203,7 @@ pub(super) async fn rollback(
 
 /// The stable version before the latest change. For a deleted config, that is its last content.
 async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(String, Attributes), Failure> {
-    let history = context.client.history(config_key(name)).await?;
+    let history = context.client.fetch_config_history(config_key(name)).await?;
     // A change that created the config has no previous content; the preceding deletion has it.
     for change in history.iter().filter(|change| !change.is_variant).take(2) {
         if let Some(version) = context
@@ -223,12 +223,12 @@ async fn previous_version(context: &mut Context, name: &ConfigName) -> Result<(S
 
 pub(super) async fn remove(mut context: Context, name: &ConfigName, how: ChangeOptions<'_>) -> CommandResult {
     let known = get_existing_config(&mut context, name).await?;
-    how.confirm(&context, &format!("delete {}", full_name(name)))?;
+    how.confirm_if_protected(&context, &format!("delete {}", full_name(name)))?;
     let change = ConfigChange::delete(&name.place.group, &name.data_id, &known.md5);
     let is_plain = *how.release_options == ReleaseOptions::default();
     let released = match is_plain && how.message.is_empty() {
         true => None,
-        false => how.release(&mut context, name, change).await?,
+        false => how.send_as_release(&mut context, name, change).await?,
     };
     let released = match released {
         Some(released) => released,
@@ -254,13 +254,13 @@ async fn put(
     new: &NewContent<'_>,
     how: ChangeOptions<'_>,
 ) -> CommandResult {
-    let mut known = context.client.config(config_key(name)).await?;
+    let mut known = context.client.get_config(config_key(name)).await?;
     for _ in 0..PUBLISH_ATTEMPTS_MAX {
         match try_put(context, name, new, known.as_ref(), how).await {
             Err(Failure::Client(ClientError::Conflict(reason)))
                 if new.if_md5.is_none() && !context.is_protected =>
             {
-                let before = std::mem::replace(&mut known, context.client.config(config_key(name)).await?);
+                let before = std::mem::replace(&mut known, context.client.get_config(config_key(name)).await?);
                 // Proposals can also fail with other conflicts, which a retry does not resolve.
                 if how.release_options.becomes_proposal() && before == known {
                     return Err(ClientError::Conflict(reason).into());
@@ -308,12 +308,12 @@ async fn try_put(
     if attributes.kind.is_empty() {
         infer_config_type_name(&name.data_id).clone_into(&mut attributes.kind);
     }
-    let others = match &*attributes.differences(&there.attributes) {
+    let others = match &*attributes.differing_attribute_names(&there.attributes) {
         changed if known.is_none() || changed.is_empty() => String::new(),
         changed => format!(" (also changes: {})", changed.join(", ")),
     };
     let shown = format!("{others}\n{}", unified_diff(&there.content, new.content));
-    how.confirm(context, &format!("{}{shown}", full_name(name)))?;
+    how.confirm_if_protected(context, &format!("{}{shown}", full_name(name)))?;
     let config = NewConfig {
         content: new.content,
         attributes: &attributes,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use client::{AccessList, Client, ClientError, ServerInfo};
+use client::{AuthListKind, Client, ClientError, ServerInfo};
 use migration::item::{Permission, Role};
 use migration::report::{ItemImportResult, Outcome};
 use migration::writing;
@@ -24,10 +24,10 @@ impl Accounts {
     /// the later write reports the error.
     pub(super) async fn read(client: &mut Client, server_info: ServerInfo) -> Accounts {
         Accounts {
-            users: client.access_list(AccessList::Users).await.unwrap_or_default(),
-            roles: client.access_list(AccessList::Roles).await.unwrap_or_default(),
+            users: client.fetch_auth_list(AuthListKind::Users).await.unwrap_or_default(),
+            roles: client.fetch_auth_list(AuthListKind::Roles).await.unwrap_or_default(),
             permissions: client
-                .access_list(AccessList::Permissions)
+                .fetch_auth_list(AuthListKind::Permissions)
                 .await
                 .unwrap_or_default(),
             server_info,

@@ -36,7 +36,7 @@ pub(super) struct RegisteredInstances(Vec<(Instance, ItemImportResult)>);
 impl RegisteredInstances {
     /// Registers an instance if it is missing or may be replaced. Its result is then reported by
     /// [`RegisteredInstances::report_results`].
-    pub(super) async fn put(
+    pub(super) async fn register(
         &mut self,
         client: &mut Client,
         it: &Instance,
@@ -56,12 +56,12 @@ impl RegisteredInstances {
                 .map(listed_instance_md5),
         };
         let drift = drift(ours, theirs);
-        if let Some(kept) = drift.skip_result(overwrites) {
+        if let Some(kept) = drift.result_if_skipped(overwrites) {
             return Ok(Some(kept));
         }
         let outcome = match decide_outcome(differs, overwrites, INSTANCE_DIFFERS_MESSAGE) {
-            Ok(outcome) => drift.annotate(outcome.into()),
-            Err(done) => return Ok(Some(drift.annotate(done))),
+            Ok(outcome) => drift.add_conflict_reason(outcome.into()),
+            Err(done) => return Ok(Some(drift.add_conflict_reason(done))),
         };
         if dry_run {
             return Ok(Some(outcome));
@@ -69,10 +69,10 @@ impl RegisteredInstances {
         if differs.is_some() && there.iter().all(|there| there.cluster != it.cluster) {
             let (ip, port) = (it.ip.as_str(), it.port.to_string());
             client
-                .deregister(it.name.key(), Address { ip, port: &port })
+                .deregister_persistent(it.name.key(), Address { ip, port: &port })
                 .await?;
         }
-        writing::set_instance(client, it).await?;
+        writing::register_persistent_instance(client, it).await?;
         self.0.push((it.clone(), outcome));
         Ok(None)
     }

@@ -10,13 +10,13 @@ use migration::batcher::ImportFilter;
 use migration::item::{Item, Name, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{base_key_and_md5, md5_of_instance};
+use migration::sync_base::{sync_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
 use super::accounts::normalize_default_namespace;
 use super::target::remote_config_md5;
-use crate::sync_base::ExportBase;
+use crate::sync_base::LastSyncedState;
 
 /// The configs, instances and other items that exist in the exporting cluster.
 #[derive(Default)]
@@ -30,7 +30,7 @@ pub(super) struct LocalItems {
 pub(super) struct RemoteOnlyScan<'a> {
     pub(super) source_client: &'a mut Client,
     pub(super) target_client: &'a mut Client,
-    pub(super) base: &'a mut ExportBase,
+    pub(super) base: &'a mut LastSyncedState,
     pub(super) kind: SourceProduct,
     /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
     pub(super) prunes: bool,
@@ -41,10 +41,10 @@ impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
         self.names.extend(canonical_item_names(item));
         self.subjects
-            .extend(base_key_and_md5(item).map(|subject| (item.label(), subject)));
+            .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
     }
 
-    pub(super) fn base_entry(&self, label: &str) -> Option<&(SyncKey, Md5)> {
+    pub(super) fn sync_key_and_md5(&self, label: &str) -> Option<&(SyncKey, Md5)> {
         self.subjects.get(label)
     }
 
@@ -85,7 +85,7 @@ impl RemoteOnlyScan<'_> {
             self.kind,
             wanted.clone().with_decryption(true),
         );
-        let reading = async move { live_server::read(&mut reader, kind, &wanted, &sender).await };
+        let reading = async move { live_server::read_live_server(&mut reader, kind, &wanted, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
             let mut surplus = Vec::new();
@@ -103,7 +103,7 @@ impl RemoteOnlyScan<'_> {
         };
         let (read, surplus) = tokio::join!(Box::pin(reading), collecting);
         if read.is_ok() {
-            let theirs = surplus.iter().filter_map(|item| Some(base_key_and_md5(item)?.0));
+            let theirs = surplus.iter().filter_map(|item| Some(sync_key_and_md5(item)?.0));
             let existing: BTreeSet<_> = theirs
                 .chain(ours.subjects.values().map(|(about, _)| about.clone()))
                 .collect();
@@ -140,9 +140,9 @@ impl RemoteOnlyScan<'_> {
     /// Uses the last-synced state to determine whether this cluster has deleted an item. The history is used instead
     /// for betas, which have no last-synced state, and for all configs if there is no last-synced state.
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
+        let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
-            (Item::Config(it), Some((_, agreed))) => match self.target_client.config(it.name.key()).await? {
+            (Item::Config(it), Some((_, agreed))) => match self.target_client.get_config(it.name.key()).await? {
                 Some(there) => remote_config_md5(&there, [agreed]) == agreed,
                 None => true,
             },
@@ -184,14 +184,14 @@ impl RemoteOnlyScan<'_> {
             Item::Instance(it) => {
                 let (ip, port) = (it.ip.as_str(), it.port.to_string());
                 self.target_client
-                    .deregister(it.name.key(), Address { ip, port: &port })
+                    .deregister_persistent(it.name.key(), Address { ip, port: &port })
                     .await
             }
             _ => return Ok(()),
         };
         let done = match deleted {
             Ok(()) => {
-                if let Some((about, _)) = base_key_and_md5(item).filter(|_| !self.dry_run) {
+                if let Some((about, _)) = sync_key_and_md5(item).filter(|_| !self.dry_run) {
                     self.base.update(about, None);
                 }
                 ItemImportResult::new(Outcome::Changed, "deleted from the target registry to match the source")
@@ -217,10 +217,10 @@ enum DeletionStatus {
 /// Returns the newest change of a config, or of its gray versions, in the local history.
 pub(super) async fn newest_change(
     own: &mut Client,
-    key: client::Key<'_>,
+    key: client::ResourceKey<'_>,
     is_variant: bool,
 ) -> Result<Option<Version>, ClientError> {
-    match own.history(key).await {
+    match own.fetch_config_history(key).await {
         Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
         // This server does not allow the name, so the config never existed locally.
         Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),

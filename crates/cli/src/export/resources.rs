@@ -11,7 +11,7 @@ use domain::ai::version;
 use migration::report::{ItemImportResult, Outcome};
 
 /// Exports one version of a prompt or skill. Writes nothing in a dry run.
-pub(super) async fn put(
+pub(super) async fn export_version(
     client: &mut Client,
     it: &ExportedAiVersion,
     overwrites: bool,
@@ -22,7 +22,7 @@ pub(super) async fn put(
     let mut has_content = false;
     if let Some(there) = there {
         has_content = it.has_same_content(&client.resource_content(there).await?);
-        let mut differences = it.differences(there.state, &there.labels, &there.settings);
+        let mut differences = it.differing_properties(there.state, &there.labels, &there.settings);
         differences.extend((!has_content).then_some("content"));
         if differences.is_empty() {
             return Ok(Outcome::Equal.into());
@@ -49,7 +49,7 @@ pub(super) async fn put(
             let before = all.first().map(|there| there.settings.clone());
             set_settings(client, it, &before.unwrap_or_default()).await?;
         }
-        set_state(client, it, there.map_or(State::Draft, |there| there.state)).await?;
+        set_version_state(client, it, there.map_or(State::Draft, |there| there.state)).await?;
         set_labels(client, it, &all, overwrites).await?;
     }
     Ok(there.map_or(Outcome::Created, |_| Outcome::Changed).into())
@@ -93,31 +93,31 @@ async fn set_settings(client: &mut Client, it: &ExportedAiVersion, there: &AiRes
     if it.kind == Kind::Prompt && wanted.description != there.description {
         let params = [("description", &*wanted.description)];
         client
-            .change_resource(it, Method::PUT, "/description", &params)
+            .update_ai_resource(it, Method::PUT, "/description", &params)
             .await?;
     }
     if wanted.tags != there.tags {
         let tags = to_json_string(&wanted.tags)?;
         client
-            .change_resource(it, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
+            .update_ai_resource(it, Method::PUT, "/biz-tags", &[("bizTags", &tags)])
             .await?;
     }
     if wanted.is_public != there.is_public {
         let scope = if wanted.is_public { "PUBLIC" } else { "PRIVATE" };
         client
-            .change_resource(it, Method::PUT, "/scope", &[("scope", scope)])
+            .update_ai_resource(it, Method::PUT, "/scope", &[("scope", scope)])
             .await?;
     }
     if wanted.is_disabled != there.is_disabled {
         let end = if wanted.is_disabled { "/offline" } else { "/online" };
         client
-            .change_resource(it, Method::POST, end, &[("scope", "skill")])
+            .update_ai_resource(it, Method::POST, end, &[("scope", "skill")])
             .await?;
     }
     Ok(())
 }
 
-async fn set_state(client: &mut Client, it: &ExportedAiVersion, there: State) -> Result<()> {
+async fn set_version_state(client: &mut Client, it: &ExportedAiVersion, there: State) -> Result<()> {
     let steps: &[&str] = match (there, it.state) {
         (State::Draft, State::Online) => &["/submit", "/publish"],
         (State::Draft, State::Offline) => &["/submit", "/publish", "/offline"],
@@ -127,7 +127,7 @@ async fn set_state(client: &mut Client, it: &ExportedAiVersion, there: State) ->
     };
     for step in steps {
         client
-            .change_resource(it, Method::POST, step, &[("version", &it.version)])
+            .update_ai_resource(it, Method::POST, step, &[("version", &it.version)])
             .await?;
     }
     Ok(())
@@ -156,7 +156,7 @@ async fn set_labels(
         return Ok(());
     }
     client
-        .change_resource(
+        .update_ai_resource(
             it,
             Method::PUT,
             "/labels",

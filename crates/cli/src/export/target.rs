@@ -7,26 +7,26 @@ use super::accounts::Accounts;
 use super::instances::RegisteredInstances;
 use super::remote_only::newest_change;
 use crate::Failure;
-use crate::sync_base::ExportBase;
+use crate::sync_base::LastSyncedState;
 use client::{
     Attributes, Client, ClientError, ClusterSettings, Condition, GrayReleaseTarget, NewConfig, ServerInfo,
     ServiceSettings,
 };
 use domain::ai::resource;
-use domain::follow::BaseMd5s;
+use domain::follow::LastSyncedMd5Pair;
 use domain::model::Md5;
 use migration::item::{
-    Config, GrayVersionItem, Item, Name, Namespace, Service, default_as_empty, is_import_message,
+    Config, GrayVersionItem, Item, Name, Namespace, Service, namespace_or_empty, is_import_message,
 };
 use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{Drift, base_key_and_md5};
+use migration::sync_base::{Drift, sync_key_and_md5};
 use migration::writing;
 
-pub(super) struct Target {
+pub(super) struct TargetRegistry {
     pub(super) client: Client,
     pub(super) kind: SourceProduct,
-    pub(super) base: ExportBase,
+    pub(super) base: LastSyncedState,
     /// Client for the rnacos server, used to read its history.
     source_client: Client,
     server_info: ServerInfo,
@@ -72,17 +72,17 @@ pub(super) fn decide_outcome(
     }
 }
 
-impl Target {
+impl TargetRegistry {
     pub(super) async fn open(
         mut client: Client,
         source_client: Client,
         kind: SourceProduct,
-        base: ExportBase,
-    ) -> Result<Target, Failure> {
+        base: LastSyncedState,
+    ) -> Result<TargetRegistry, Failure> {
         let namespaces = client.namespaces_with_descriptions().await?;
         let named = namespaces
             .into_iter()
-            .map(|it| (default_as_empty(&it.id).to_owned(), it));
+            .map(|it| (namespace_or_empty(&it.id).to_owned(), it));
         let (mut server_info, mut accounts) = (ServerInfo::default(), Accounts::default());
         if kind == SourceProduct::Nacos {
             server_info = client.server_info().await?;
@@ -95,7 +95,7 @@ impl Target {
                 // Assume that the target supports prompts and skills; the first write reports any error.
                 Err(_) => true,
             };
-        Ok(Target {
+        Ok(TargetRegistry {
             supports_ai_resources,
             namespaces: named.collect(),
             client,
@@ -132,14 +132,14 @@ impl Target {
         }
     }
 
-    /// Writes an item, unless this is a dry run. If no result is returned, [`Target::report_delayed_results`] reports it later.
-    pub(super) async fn put(
+    /// Writes an item, unless this is a dry run. If no result is returned, [`TargetRegistry::report_delayed_results`] reports it later.
+    pub(super) async fn export_item(
         &mut self,
         item: &Item,
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, Failure> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
+        let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let done = match item {
             Item::Namespace(it) => self.export_namespace(it, base, overwrites, dry_run).await,
             Item::Config(it) => self.export_config(it, base, overwrites, dry_run).await,
@@ -148,10 +148,10 @@ impl Target {
             Item::Instance(it) => {
                 let done = self
                     .registered
-                    .put(
+                    .register(
                         &mut self.client,
                         it,
-                        |ours, theirs| self.base.drift(base, ours, theirs),
+                        |ours, theirs| self.base.changes_since_last_sync(base, ours, theirs),
                         overwrites,
                         dry_run,
                     )
@@ -162,7 +162,7 @@ impl Target {
                 done
             }
             Item::Resource(it) => {
-                match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
+                match super::resources::export_version(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are granted separately from all others.
                     Err(ClientError::NotAllowed(reason)) => rejected_result(&reason),
                     done => done,
@@ -207,8 +207,8 @@ impl Target {
     ) -> WriteResult {
         let is_nacos = self.kind == SourceProduct::Nacos;
         let there = self.namespaces.get(&it.id);
-        let exists = BaseMd5s::NAMESPACE_EXISTS.local;
-        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).skip_result(overwrites) {
+        let exists = LastSyncedMd5Pair::NAMESPACE_EXISTS.local;
+        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).result_if_skipped(overwrites) {
             return Ok(kept);
         }
         // r-nacos has no descriptions.
@@ -232,8 +232,8 @@ impl Target {
         } = it;
         match done {
             _ if dry_run => {}
-            Outcome::Created => self.client.add_namespace(id, name, description).await?,
-            _ => self.client.rename_namespace(id, name, description).await?,
+            Outcome::Created => self.client.create_namespace(id, name, description).await?,
+            _ => self.client.update_namespace(id, name, description).await?,
         }
         Ok(done.into())
     }
@@ -246,24 +246,24 @@ impl Target {
         dry_run: bool,
     ) -> WriteResult {
         let key = it.name.key();
-        let there = self.client.config(key).await?;
+        let there = self.client.get_config(key).await?;
         self.last_missing_config = there.is_none().then(|| it.name.clone());
         let ours = Md5::of(it.content.as_bytes());
         let theirs = there
             .as_ref()
             .map(|there| remote_config_md5(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
-        let drift = self.base.drift(base, ours, theirs);
-        if let Some(kept) = drift.skip_result(overwrites) {
+        let drift = self.base.changes_since_last_sync(base, ours, theirs);
+        if let Some(kept) = drift.result_if_skipped(overwrites) {
             return Ok(kept);
         }
         let attributes = self.supported_attributes(&it.attributes);
-        let lost = it.attributes.differences(&attributes);
+        let lost = it.attributes.differing_attribute_names(&attributes);
         let differs = there
             .as_ref()
             .map(|there| !has_same_content(there, it) || self.has_different_attributes(there, &attributes));
         let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
-            Err(outcome) => return Ok(drift.annotate(outcome)),
+            Err(outcome) => return Ok(drift.add_conflict_reason(outcome)),
         };
         if !dry_run {
             let condition = match &there {
@@ -283,7 +283,7 @@ impl Target {
         } else {
             format!("without {}", lost.join(", "))
         };
-        Ok(drift.annotate(ItemImportResult::new(done, reason)))
+        Ok(drift.add_conflict_reason(ItemImportResult::new(done, reason)))
     }
 
     /// Returns the subset of the attributes that the registry can store.
@@ -317,7 +317,7 @@ impl Target {
             "use" | "effect" | "schema" => self.server_info.major_minor_version() < (3, 0),
             _ => true,
         };
-        self.kind == SourceProduct::Nacos && wanted.differences(&there.attributes).iter().any(counts)
+        self.kind == SourceProduct::Nacos && wanted.differing_attribute_names(&there.attributes).iter().any(counts)
     }
 
     async fn export_gray_version(
@@ -398,7 +398,7 @@ impl Target {
                         .is_some_and(|there| !there.cluster_names.contains(name))
                 };
                 if outcome.outcome == Outcome::Equal && !dry_run && it.clusters.keys().any(is_untold) {
-                    writing::set_clusters(&mut self.client, it).await?;
+                    writing::write_cluster_settings(&mut self.client, it).await?;
                 }
                 return Ok(outcome);
             }
@@ -409,7 +409,7 @@ impl Target {
             for name in there.iter().flat_map(|there| there.clusters.keys()) {
                 all.clusters.entry(name.clone()).or_default();
             }
-            writing::set_clusters(&mut self.client, &all).await?;
+            writing::write_cluster_settings(&mut self.client, &all).await?;
             if self.server_info.major_minor_version().0 == 1
                 && !all.clusters.is_empty()
                 && !self.ensure_clusters_applied(&all).await?
@@ -436,7 +436,7 @@ impl Target {
             if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
                 return Ok(true);
             }
-            writing::set_clusters(&mut self.client, it).await?;
+            writing::write_cluster_settings(&mut self.client, it).await?;
         }
         Ok(false)
     }

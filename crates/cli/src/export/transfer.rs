@@ -20,8 +20,8 @@ use engine::clock;
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::item::SourceEvent;
-use migration::live_server::read_backup_supplement;
-use migration::r_nacos::{ItemWriteResult, TransferWriter};
+use migration::live_server::read_data_missing_from_backup;
+use migration::r_nacos::{ItemWriteResult, ExportFileWriter};
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::read_blocking;
 
@@ -57,7 +57,7 @@ pub(super) async fn export_to_file(
     let reading = async {
         let read = read_blocking(sender.clone(), move |each| read_backup(&backup, each)).await;
         ignore_closed_channel(read)?;
-        ignore_closed_channel(read_backup_supplement(&mut context.client, &sender).await)?;
+        ignore_closed_channel(read_data_missing_from_backup(&mut context.client, &sender).await)?;
         drop(sender);
         Ok::<_, Failure>(())
     };
@@ -86,7 +86,7 @@ pub(super) async fn export_to_file(
 async fn write_items(mut found: Receiver<SourceEvent>, file: &File) -> io::Result<Report> {
     let progress = Progress::new(None, Unit::Items);
     let now_ms = clock::wall_ms().unsigned_abs();
-    let mut writer = TransferWriter::new(BufWriter::new(file), now_ms)?;
+    let mut writer = ExportFileWriter::new(BufWriter::new(file), now_ms)?;
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {

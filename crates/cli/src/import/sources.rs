@@ -14,7 +14,7 @@ use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
 use migration::live_server::{self, SourceProduct};
-use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_transfer};
+use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_export_file};
 use migration::source::{SourceError, read_blocking};
 
 /// The error for `import mysql` in a build without the feature `mysql`.
@@ -123,7 +123,7 @@ impl ImportOrigin {
             return Ok(());
         };
         let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
-        for id in wanted.named_namespaces() {
+        for id in wanted.selected_namespaces() {
             let checked = crate::hints::check_namespace(&mut client, id).await;
             checked.map_err(|failure| Failure::Failed(format!("{self}: {failure}")))?;
         }
@@ -137,14 +137,14 @@ impl ImportOrigin {
                 let transport = Transport::with_route((**route).clone(), login.clone());
                 match transport {
                     Ok(transport) => {
-                        live_server::read(&mut Client::new(transport), *kind, wanted, &out).await
+                        live_server::read_live_server(&mut Client::new(transport), *kind, wanted, &out).await
                     }
                     Err(error) => Err(error.into()),
                 }
             }
             ImportOrigin::Backup(route, token) => {
                 match fetch_backup(route, token, Vec::new(), usize::MAX).await {
-                    Ok(file) => read_blocking(out, move |each| read_transfer(&*file, each)).await,
+                    Ok(file) => read_blocking(out, move |each| read_export_file(&*file, each)).await,
                     Err(error) => Err(error.into()),
                 }
             }
@@ -183,7 +183,7 @@ impl ImportOrigin {
 }
 
 pub(crate) fn remote_route(remote: &RemoteRegistryArgs) -> Result<Route, Failure> {
-    let url = client::nacos_url(&remote.at).map_err(ClientError::from)?;
+    let url = client::parse_nacos_url(&remote.at).map_err(ClientError::from)?;
     let files = TlsFiles {
         ca_file: remote.remote_ca_file.clone(),
         ..TlsFiles::default()

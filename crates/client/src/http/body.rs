@@ -23,7 +23,7 @@ impl Body {
     ///
     /// # Errors
     /// The connection was interrupted, or no data arrived for [`Limits::response`].
-    pub async fn next(&mut self) -> Result<Option<Bytes>> {
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>> {
         loop {
             let within = self.limits.response;
             let frame = timeout(within, self.incoming.frame()).await;
@@ -40,11 +40,11 @@ impl Body {
     /// Reads the entire body into memory.
     ///
     /// # Errors
-    /// As [`Body::next`], or the body is larger than [`Limits::body_bytes`].
+    /// As [`Body::next_chunk`], or the body is larger than [`Limits::body_bytes`].
     pub async fn read_to_end(mut self) -> Result<Bytes> {
         let max = self.limits.body_bytes;
         let mut whole = BytesMut::new();
-        while let Some(part) = self.next().await? {
+        while let Some(part) = self.next_chunk().await? {
             if whole.len() + part.len() > max {
                 return Err(HttpError::TooLarge(max));
             }

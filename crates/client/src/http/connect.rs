@@ -19,10 +19,10 @@ use super::{HttpError, Result, Route, Url, first_success};
 /// Delay before the next address of a host is tried in parallel, as RFC 8305 recommends.
 const CONNECTION_ATTEMPT_DELAY: Duration = Duration::from_millis(250);
 
-type Sender = SendRequest<Full<Bytes>>;
+type HttpRequestSender = SendRequest<Full<Bytes>>;
 
 /// Opens a connection over which requests can be sent.
-pub(super) async fn connect(route: &Route) -> Result<Sender> {
+pub(super) async fn connect(route: &Route) -> Result<HttpRequestSender> {
     with_connect_timeout(route, Box::pin(connect_without_timeout(route))).await
 }
 
@@ -57,7 +57,7 @@ async fn with_connect_timeout<T>(route: &Route, connecting: impl Future<Output =
     timeout(within, connecting).await.map_err(late)?
 }
 
-async fn connect_without_timeout(route: &Route) -> Result<Sender> {
+async fn connect_without_timeout(route: &Route) -> Result<HttpRequestSender> {
     let url = &route.url;
     let tls = route.tls.as_ref().filter(|_| url.is_tls);
     let reason = |reason: String| unreachable_error(url, reason);
@@ -189,7 +189,7 @@ async fn open_proxy_tunnel(
 
 async fn http_handshake(
     socket: impl AsyncRead + AsyncWrite + Unpin + Send + 'static,
-) -> std::result::Result<Sender, String> {
+) -> std::result::Result<HttpRequestSender, String> {
     let (sender, connection) = http1::handshake(TokioIo::new(socket))
         .await
         .map_err(|error| error.to_string())?;

@@ -37,7 +37,7 @@ mod tests {
 
     /// Returns the outcome and the elapsed seconds. Each attempt is given as its duration in seconds and whether it
     /// succeeds.
-    async fn race(attempts: &[(u64, bool)]) -> (Result<usize, Vec<usize>>, u64) {
+    async fn race_simulated_attempts(attempts: &[(u64, bool)]) -> (Result<usize, Vec<usize>>, u64) {
         let begin = Instant::now();
         let attempts = attempts
             .iter()
@@ -52,11 +52,11 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn unresponsive_or_slow_attempt_does_not_block_others() {
-        assert_eq!(race(&[(9, true), (0, true)]).await, (Ok(0), 9));
-        assert_eq!(race(&[(1, false), (1, true)]).await, (Ok(1), 2));
-        assert_eq!(race(&[(99, true), (99, true), (1, true)]).await, (Ok(2), 21));
-        assert_eq!(race(&[(35, true), (35, true)]).await, (Ok(0), 35));
-        assert_eq!(race(&[(35, false), (1, false)]).await, (Err(vec![1, 0]), 35));
-        assert_eq!(race(&[]).await, (Err(Vec::new()), 0));
+        assert_eq!(race_simulated_attempts(&[(9, true), (0, true)]).await, (Ok(0), 9));
+        assert_eq!(race_simulated_attempts(&[(1, false), (1, true)]).await, (Ok(1), 2));
+        assert_eq!(race_simulated_attempts(&[(99, true), (99, true), (1, true)]).await, (Ok(2), 21));
+        assert_eq!(race_simulated_attempts(&[(35, true), (35, true)]).await, (Ok(0), 35));
+        assert_eq!(race_simulated_attempts(&[(35, false), (1, false)]).await, (Err(vec![1, 0]), 35));
+        assert_eq!(race_simulated_attempts(&[]).await, (Err(Vec::new()), 0));
     }
 }

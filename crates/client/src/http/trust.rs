@@ -63,7 +63,7 @@ impl ServerCertVerifier for TrustVerifier {
             return Err(error);
         };
         if self.certificates.iter().any(|one| one[..] == shown[..]) {
-            return check_time_and_name(shown, &decoded, name, now);
+            return check_validity_and_name(shown, &decoded, name, now);
         }
         let content = decoded.tbs_certificate();
         match error {
@@ -101,7 +101,7 @@ impl ServerCertVerifier for TrustVerifier {
 }
 
 /// The remaining checks for a directly trusted certificate: validity period and name.
-fn check_time_and_name(
+fn check_validity_and_name(
     shown: &CertificateDer<'_>,
     decoded: &Certificate,
     name: &ServerName<'_>,

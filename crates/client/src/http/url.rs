@@ -79,7 +79,7 @@ impl Url {
         if has_blanks || !(is_tls || scheme.eq_ignore_ascii_case("http")) {
             return Err(wrong());
         }
-        let (rest, zone) = split_zone(rest);
+        let (rest, zone) = split_ipv6_zone(rest);
         // For `http` the parser behaves like browsers: it drops port 80 and rejects hosts such as `nacos.1`. It does
         // neither for an unknown scheme. Each `%` is escaped, so that decoding yields the parts as written.
         let url = url::Url::parse(&format!("server://{}", rest.replace('%', "%25"))).map_err(|_| wrong())?;
@@ -129,7 +129,7 @@ impl Url {
 }
 
 /// Splits the IPv6 zone ID off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
-fn split_zone(text: &str) -> (String, &str) {
+fn split_ipv6_zone(text: &str) -> (String, &str) {
     let server = text.split(['/', '?', '#']).next().unwrap_or_default();
     let host = server.rfind('@').map_or(0, |at| at + 1);
     match (server[host..].find('%'), server[host..].find(']')) {

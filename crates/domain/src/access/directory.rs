@@ -331,7 +331,7 @@ impl Directory {
             DirectoryEdit::PruneSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
                 self.secrets.without_expired(*now_s),
             ))]),
-            DirectoryEdit::ExternalLogin(login) => self.external_login(login, index),
+            DirectoryEdit::ExternalLogin(login) => self.record_external_login(login, index),
             DirectoryEdit::AccountStatus { account, login_ms } => {
                 self.record_account_status(account, *login_ms)
             }
@@ -452,7 +452,7 @@ impl Directory {
         if self.has_binding(user, role) {
             return Err(DirectoryError::Exists);
         }
-        if self.bindings().count() >= ENTRIES_MAX {
+        if self.role_bindings().count() >= ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
         Ok(vec![binding_change(role, user, true)])
@@ -484,7 +484,7 @@ impl Directory {
     /// Applies a change returned by [`Directory::compute_changes`] or read from a stored row.
     pub fn apply_change(&mut self, change: DirectoryChange) {
         match change {
-            DirectoryChange::User(name, user) => self.apply_user(name, user),
+            DirectoryChange::User(name, user) => self.apply_user_change(name, user),
             DirectoryChange::Binding { role, user, exists } => {
                 update_set_membership(&mut self.roles, user, role, exists)
             }
@@ -513,7 +513,7 @@ impl Directory {
         }
     }
 
-    fn apply_user(&mut self, name: Arc<str>, user: Option<User>) {
+    fn apply_user_change(&mut self, name: Arc<str>, user: Option<User>) {
         let account = |user: &User| user.external.as_ref().map(|company| company.account.clone());
         let after = user.as_ref().and_then(account);
         let before = match user {
@@ -545,7 +545,7 @@ impl Directory {
     }
 
     /// The generated token signing secret, which is used if no secret is configured.
-    pub fn secret(&self) -> Option<&Arc<str>> {
+    pub fn generated_secret(&self) -> Option<&Arc<str>> {
         self.secret.as_ref()
     }
 
@@ -632,7 +632,7 @@ impl Directory {
         let mut rules = Vec::new();
         for role in roles {
             if role == ADMINISTRATOR_ROLE {
-                return Some(VisibilityFilter::everything());
+                return Some(VisibilityFilter::allow_all());
             }
             rules.extend(
                 self.permissions
@@ -685,7 +685,7 @@ impl Directory {
     }
 
     /// All role bindings as role and user, ordered by user.
-    pub fn bindings(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn role_bindings(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = self.roles.iter();
         all.flat_map(|(user, roles)| roles.iter().map(move |role| (role.as_ref(), user.as_ref())))
     }

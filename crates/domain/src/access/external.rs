@@ -79,7 +79,7 @@ impl Directory {
         Some(&company.account.source)
     }
 
-    pub(super) fn external_login(
+    pub(super) fn record_external_login(
         &self,
         login: &ExternalLogin,
         index: u64,

@@ -13,10 +13,10 @@ const IMPORTED_COST_MAX: u32 = 14;
 
 /// Maximum length of a password in bytes. bcrypt ignores additional bytes, so longer passwords are rejected instead of
 /// being truncated silently.
-const BYTES_MAX: usize = 72;
+const PASSWORD_BYTES_MAX: usize = 72;
 
 /// Minimum length of a new password in characters.
-const LENGTH_MIN: usize = 8;
+const PASSWORD_CHARS_MIN: usize = 8;
 
 /// Passwords that are always rejected: the defaults of Nacos and r-nacos, and the most common guesses.
 const WELL_KNOWN_PASSWORDS: &[&str] = &[
@@ -43,10 +43,10 @@ pub enum PasswordError {
     #[error("the password is empty")]
     Empty,
     /// The password is longer than bcrypt supports.
-    #[error("the password is longer than {BYTES_MAX} bytes")]
+    #[error("the password is longer than {PASSWORD_BYTES_MAX} bytes")]
     TooLong,
     /// The password has fewer than 8 characters.
-    #[error("the password is shorter than {LENGTH_MIN} characters")]
+    #[error("the password is shorter than {PASSWORD_CHARS_MIN} characters")]
     TooShort,
     /// The password is well known.
     #[error("the password is too common")]
@@ -65,7 +65,7 @@ impl PasswordHash {
     /// # Errors
     /// The password is empty or too long.
     pub fn from_password(password: &str) -> Result<PasswordHash, PasswordError> {
-        PasswordHash::check_size(password)?;
+        PasswordHash::check_password_length(password)?;
         let hash = bcrypt::hash(password, BCRYPT_COST).map_err(|_cause| PasswordError::NoRandom)?;
         Ok(PasswordHash(hash.into()))
     }
@@ -74,11 +74,11 @@ impl PasswordHash {
     ///
     /// # Errors
     /// The password is empty or too long.
-    pub fn check_size(password: &str) -> Result<(), PasswordError> {
+    pub fn check_password_length(password: &str) -> Result<(), PasswordError> {
         if password.trim().is_empty() {
             return Err(PasswordError::Empty);
         }
-        if password.len() > BYTES_MAX {
+        if password.len() > PASSWORD_BYTES_MAX {
             return Err(PasswordError::TooLong);
         }
         Ok(())
@@ -120,7 +120,7 @@ impl PasswordHash {
 
     /// Returns whether this is the hash of `password`. Takes as long as hashing. An invalid hash matches no password.
     pub fn verify(&self, password: &str) -> bool {
-        password.len() <= BYTES_MAX && bcrypt::verify(password, &self.0).unwrap_or(false)
+        password.len() <= PASSWORD_BYTES_MAX && bcrypt::verify(password, &self.0).unwrap_or(false)
     }
 
     /// Checks whether a new password is strong enough, before it is hashed.
@@ -128,7 +128,7 @@ impl PasswordHash {
     /// # Errors
     /// The password is too easy to guess.
     pub fn check_password_strength(password: &str) -> Result<(), PasswordError> {
-        if password.chars().count() < LENGTH_MIN {
+        if password.chars().count() < PASSWORD_CHARS_MIN {
             return Err(PasswordError::TooShort);
         }
         let is_known = WELL_KNOWN_PASSWORDS

@@ -122,7 +122,7 @@ impl<'a> Resource<'a> {
 
     /// Creates the permission resource for an MCP server, agent, prompt or skill. Without a name, it covers
     /// all AI resources in the namespace. Clients sign these requests with the default group.
-    pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
+    pub fn for_ai_resource(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
         Resource {
             namespace: namespace.as_str(),
             group: name.map(|_| "DEFAULT_GROUP"),
@@ -132,7 +132,7 @@ impl<'a> Resource<'a> {
     }
 
     /// All resources of a kind in a namespace.
-    pub fn all(kind: Kind, namespace: &'a str) -> Resource<'a> {
+    pub fn all_in_namespace(kind: Kind, namespace: &'a str) -> Resource<'a> {
         Resource {
             namespace,
             group: None,

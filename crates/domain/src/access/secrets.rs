@@ -17,7 +17,7 @@ use std::sync::Arc;
 pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
 /// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the Raft log format.
-const FORMER_SECRETS_MAX: usize = 16;
+const RETIRED_SECRETS_MAX: usize = 16;
 
 /// Maximum length of a signing secret in bytes.
 pub const SECRET_LENGTH_MAX: usize = 4_096;
@@ -33,12 +33,12 @@ pub struct TokenSecrets {
     /// Secrets configured in the node settings.
     pub configured: Vec<Arc<str>>,
     /// Secrets that no longer sign tokens, newest last.
-    pub former: Vec<FormerSecret>,
+    pub former: Vec<RetiredSecret>,
 }
 
 /// A secret that no longer signs tokens.
 #[derive(Clone, PartialEq, Eq)]
-pub struct FormerSecret {
+pub struct RetiredSecret {
     /// The base64-encoded secret.
     pub secret: Arc<str>,
     /// Time until which tokens signed with this secret are accepted, as Unix time in seconds.
@@ -95,7 +95,7 @@ impl TokenSecrets {
             && !configured.iter().any(|secret| self.configured.contains(secret));
         let mut former = Vec::new();
         if !ends_all {
-            former.extend(self.former.iter().map(|former| FormerSecret {
+            former.extend(self.former.iter().map(|former| RetiredSecret {
                 secret: Arc::clone(&former.secret),
                 until_s: if is_other_cluster {
                     change.until_s
@@ -103,12 +103,12 @@ impl TokenSecrets {
                     former.until_s
                 },
             }));
-            former.extend(self.configured.iter().chain(created).map(|secret| FormerSecret {
+            former.extend(self.configured.iter().chain(created).map(|secret| RetiredSecret {
                 secret: Arc::clone(secret),
                 until_s: change.until_s,
             }));
             former.retain(|former| !configured.contains(&former.secret));
-            let surplus = former.len().saturating_sub(FORMER_SECRETS_MAX);
+            let surplus = former.len().saturating_sub(RETIRED_SECRETS_MAX);
             former.drain(..surplus);
         }
         TokenSecrets {
@@ -173,22 +173,22 @@ mod tests {
         before.with_change_applied(&change, Some(&created.into()), 7)
     }
 
-    fn former_secrets(secrets: &TokenSecrets) -> Vec<&str> {
+    fn retired_secrets(secrets: &TokenSecrets) -> Vec<&str> {
         secrets.former.iter().map(|former| &*former.secret).collect()
     }
 
     #[test]
     fn tokens_survive_graceful_rotation() {
         let started = secrets_after_change(&TokenSecrets::default(), "one", "made 1", &[]);
-        assert_eq!((former_secrets(&started), started.since), (vec!["made 1"], 7));
+        assert_eq!((retired_secrets(&started), started.since), (vec!["made 1"], 7));
         let set = secrets_after_change(&started, "one", "made 2", &["a"]);
-        assert_eq!(former_secrets(&set), ["made 1", "made 2"]);
+        assert_eq!(retired_secrets(&set), ["made 1", "made 2"]);
         let both = secrets_after_change(&set, "one", "made 3", &["b", "a"]);
-        assert_eq!(former_secrets(&both), ["made 1", "made 2", "made 3"]);
+        assert_eq!(retired_secrets(&both), ["made 1", "made 2", "made 3"]);
         let removed = secrets_after_change(&both, "one", "made 4", &[]);
-        assert_eq!(former_secrets(&removed)[3..], ["b", "a", "made 4"]);
+        assert_eq!(retired_secrets(&removed)[3..], ["b", "a", "made 4"]);
         let restored = secrets_after_change(&removed, "two", "made 5", &["c"]);
-        assert!(former_secrets(&restored).contains(&"a") && former_secrets(&restored).contains(&"made 5"));
+        assert!(retired_secrets(&restored).contains(&"a") && retired_secrets(&restored).contains(&"made 5"));
         assert!(
             restored.has_expired_secret(GRACE_PERIOD_END_S)
                 && !restored.has_expired_secret(GRACE_PERIOD_END_S - 1)
@@ -200,7 +200,7 @@ mod tests {
     fn omitting_old_secret_revokes_its_tokens() {
         let set = secrets_after_change(&TokenSecrets::default(), "one", "made", &["a"]);
         let replaced = secrets_after_change(&set, "one", "made 2", &["b"]);
-        assert!(former_secrets(&replaced).is_empty());
+        assert!(retired_secrets(&replaced).is_empty());
         assert!(
             replaced.is_up_to_date("one", &["b".into()]) && !replaced.is_up_to_date("two", &["b".into()])
         );
@@ -218,7 +218,7 @@ mod tests {
                 if turn % 2 == 0 { &["a"] } else { &[] },
             );
         }
-        assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
-        assert_eq!(former_secrets(&secrets).last(), Some(&"made 99"));
+        assert_eq!(secrets.former.len(), RETIRED_SECRETS_MAX);
+        assert_eq!(retired_secrets(&secrets).last(), Some(&"made 99"));
     }
 }

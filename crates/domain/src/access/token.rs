@@ -80,12 +80,12 @@ pub enum KeyError {
 /// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
     signing_key: SigningKey,
-    accepted: Vec<AcceptedKey>,
+    accepted: Vec<VerificationKey>,
     /// The base64-encoded secrets, as configured.
     secrets: Vec<Box<str>>,
 }
 
-struct AcceptedKey {
+struct VerificationKey {
     key: SigningKey,
     /// Time from which the key is no longer accepted, as Unix time in seconds.
     until_s: u64,
@@ -101,9 +101,9 @@ impl TokenKeys {
         let accepted = secrets.iter().map(|secret| {
             let key = SigningKey::parse(secret)?;
             let until_s = u64::MAX;
-            Ok(AcceptedKey { key, until_s })
+            Ok(VerificationKey { key, until_s })
         });
-        let accepted: Vec<AcceptedKey> = accepted.collect::<Result<_, KeyError>>()?;
+        let accepted: Vec<VerificationKey> = accepted.collect::<Result<_, KeyError>>()?;
         Ok(TokenKeys {
             signing_key: accepted.first().ok_or(KeyError::Short)?.key.clone(),
             accepted,
@@ -119,7 +119,7 @@ impl TokenKeys {
     /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
     pub fn add_accepted_secret(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
-            self.accepted.push(AcceptedKey { key, until_s });
+            self.accepted.push(VerificationKey { key, until_s });
         }
     }
 
@@ -136,7 +136,7 @@ impl TokenKeys {
     /// See [`TokenError`].
     pub fn verify_token(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
-        let fits = |one: &&AcceptedKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
+        let fits = |one: &&VerificationKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
         let mut reason = TokenError::Malformed;
         for accepted in self.accepted.iter().filter(fits) {
             if accepted.key.verify_signature(&token) {

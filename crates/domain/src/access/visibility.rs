@@ -13,12 +13,12 @@ pub struct VisibilityFilter(Option<Vec<Arc<str>>>);
 
 impl VisibilityFilter {
     /// No restriction: logins are not required, or the caller may read everything in the list.
-    pub fn everything() -> VisibilityFilter {
+    pub fn allow_all() -> VisibilityFilter {
         VisibilityFilter(None)
     }
 
     /// A filter that hides every resource.
-    pub fn nothing() -> VisibilityFilter {
+    pub fn deny_all() -> VisibilityFilter {
         VisibilityFilter(Some(Vec::new()))
     }
 
@@ -44,14 +44,14 @@ impl VisibilityFilter {
         kind: Kind,
         namespace: Option<&str>,
     ) -> Option<VisibilityFilter> {
-        let all = namespace.map(|namespace| Resource::all(kind, namespace).to_string());
+        let all = namespace.map(|namespace| Resource::all_in_namespace(kind, namespace).to_string());
         let mut patterns = Vec::new();
         for (pattern, actions) in permissions {
-            if !actions.includes_action(Action::Read) || !may_match(pattern, kind, namespace) {
+            if !actions.includes_action(Action::Read) || !pattern_may_match_namespace(pattern, kind, namespace) {
                 continue;
             }
             if all.as_ref().is_some_and(|all| matches(pattern, all)) {
-                return Some(VisibilityFilter::everything());
+                return Some(VisibilityFilter::allow_all());
             }
             patterns.push(Arc::clone(pattern));
         }
@@ -79,7 +79,7 @@ impl VisibilityFilter {
 }
 
 /// Returns false if the pattern cannot match any resource of this kind in this namespace.
-fn may_match(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
+fn pattern_may_match_namespace(pattern: &str, kind: Kind, namespace: Option<&str>) -> bool {
     let mut parts = pattern.splitn(3, ':');
     let first = parts.next().unwrap_or_default();
     let (_group, last) = (parts.next(), parts.next());
@@ -147,8 +147,8 @@ mod tests {
         );
         assert!(VisibilityFilter::from_pattern("d*").allows_any_in_group("BANK"));
         assert!(
-            VisibilityFilter::everything().allows_any_in_group("BANK")
-                && !VisibilityFilter::nothing().allows_any_in_group("BANK")
+            VisibilityFilter::allow_all().allows_any_in_group("BANK")
+                && !VisibilityFilter::deny_all().allows_any_in_group("BANK")
         );
     }
 

@@ -49,15 +49,15 @@ pub fn encode_agent_name(name: &str) -> String {
     if name.chars().all(is_plain_name_character) {
         return name.to_owned();
     }
-    escape(name)
+    escape_name(name)
 }
 
 fn is_plain_name_character(character: char) -> bool {
     character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
 }
 
-/// Escapes an agent name unconditionally. [`unescape`] is the inverse.
-pub(super) fn escape(name: &str) -> String {
+/// Escapes an agent name unconditionally. [`unescape_name`] is the inverse.
+pub(super) fn escape_name(name: &str) -> String {
     let mut encoded = String::from(ENCODED_NAME_PREFIX);
     for character in name.chars() {
         if is_plain_name_character(character) {
@@ -69,8 +69,8 @@ pub(super) fn escape(name: &str) -> String {
     encoded
 }
 
-/// Decodes an agent name that was encoded by [`escape`].
-pub(super) fn unescape(encoded: &str) -> Option<String> {
+/// Decodes an agent name that was encoded by [`escape_name`].
+pub(super) fn unescape_name(encoded: &str) -> Option<String> {
     let mut parts = encoded.strip_prefix(ENCODED_NAME_PREFIX)?.split('_');
     let mut name = parts.next()?.to_owned();
     for part in parts {
@@ -78,7 +78,7 @@ pub(super) fn unescape(encoded: &str) -> Option<String> {
         name.push(char::from_u32(part.strip_suffix(rest)?.parse().ok()?)?);
         name.push_str(rest);
     }
-    (escape(&name) == encoded).then_some(name)
+    (escape_name(&name) == encoded).then_some(name)
 }
 
 /// Data ID of an agent card.
@@ -125,7 +125,7 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
     let name = string_field(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
     check_name(name)?;
     string_field(&card, "version").ok_or(InvalidAgentCard::Missing("version"))?;
-    let interfaces = interfaces(&card)?;
+    let interfaces = card_interfaces(&card)?;
     set_interfaces(&mut card, &interfaces);
     let empty = [
         ("description", json!("")),
@@ -142,13 +142,13 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
 }
 
 /// The interfaces of an agent card in A2A 1.0 format, the preferred one first.
-fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
+fn card_interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
     let supported = array_field(card, "supportedInterfaces")
         .iter()
         .filter_map(Value::as_object);
     let supported: Vec<_> = supported.map(with_both_transport_fields).collect();
     if !supported.is_empty() {
-        if !supported.iter().all(has_required_fields) {
+        if !supported.iter().all(is_complete_interface) {
             return Err(InvalidAgentCard::Missing("supportedInterfaces"));
         }
         return Ok(supported.into_iter().map(Value::Object).collect());
@@ -185,7 +185,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
             .entry("protocolVersion")
             .or_insert_with(|| protocol_version.into());
         // Clients cannot call an interface without its address or transport.
-        if has_required_fields(&other) {
+        if is_complete_interface(&other) {
             all.push(Value::Object(other));
         }
     }
@@ -193,7 +193,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
 }
 
 /// Whether an interface has all fields that A2A 1.0 requires.
-fn has_required_fields(interface: &Object) -> bool {
+fn is_complete_interface(interface: &Object) -> bool {
     let needed = ["url", "protocolBinding", "protocolVersion"];
     needed.iter().all(|name| string_field(interface, name).is_some())
 }
@@ -309,7 +309,7 @@ impl Endpoint {
         url
     }
 
-    fn interface(&self, card: &Object) -> Value {
+    fn to_card_interface(&self, card: &Object) -> Value {
         let transport = self
             .metadata_value("transport")
             .or_else(|| string_field(card, "preferredTransport"));
@@ -335,7 +335,7 @@ impl Endpoint {
 pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
-        .map(|endpoint| endpoint.interface(card))
+        .map(|endpoint| endpoint.to_card_interface(card))
         .collect();
     let transport = string_field(card, "preferredTransport").unwrap_or_default();
     let is_preferred = |interface: &Value| {
@@ -362,7 +362,7 @@ impl AgentSummary {
     /// Parses an agent summary. `None` if it is not an object with a name, which can happen after a manual
     /// edit.
     pub fn parse(content: &[u8]) -> Option<AgentSummary> {
-        summary::read(content).map(AgentSummary)
+        summary::parse_summary(content).map(AgentSummary)
     }
 
     /// Name of the agent.
@@ -377,8 +377,8 @@ impl AgentSummary {
 
     /// The version served when a client does not request one. Nacos servers can leave an agent without a
     /// latest version; then the highest is used.
-    pub fn latest(&self) -> Option<&str> {
-        summary::latest(&self.0)
+    pub fn latest_version(&self) -> Option<&str> {
+        summary::latest_version(&self.0)
     }
 
     /// How the agent's endpoints are resolved: `URL` or `SERVICE`.
@@ -417,7 +417,7 @@ impl AgentSummary {
     pub fn remove_version(&mut self, version: &str) -> bool {
         let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
-        if was_latest && let Some(latest) = self.latest().map(str::to_owned) {
+        if was_latest && let Some(latest) = self.latest_version().map(str::to_owned) {
             self.0.insert("version".to_owned(), latest.into());
         }
         is_any_left
@@ -438,7 +438,7 @@ impl AgentSummary {
 mod tests {
     use super::*;
 
-    fn object(value: Value) -> Object {
+    fn json_object(value: Value) -> Object {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),
@@ -460,12 +460,12 @@ mod tests {
 
     #[test]
     fn both_card_formats_normalise_identically() {
-        let old = object(
+        let old = json_object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "JSONRPC",
             "protocolVersion": "0.3.0", "skills": null, "supportsAuthenticatedExtendedCard": true,
             "additionalInterfaces": [{"url": "http://x/", "transport": "JSONRPC"}, {"url": "http://y/", "transport": "GRPC"}]}),
         );
-        let new = object(
+        let new = json_object(
             json!({"name": "a", "version": "1", "capabilities": {"extendedAgentCard": true},
             "supportedInterfaces": [
                 {"url": "http://x/", "protocolBinding": "JSONRPC", "protocolVersion": "0.3.0"},
@@ -486,7 +486,7 @@ mod tests {
     #[test]
     fn card_gets_protocol_defaults() {
         let card =
-            normalize_card(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
+            normalize_card(json_object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
         assert_eq!(
             [&card["preferredTransport"], &card["protocolVersion"]],
             ["JSONRPC", "0.3.0"]
@@ -495,7 +495,7 @@ mod tests {
 
     #[test]
     fn error_names_missing_card_field() {
-        let refused = |card: Value| normalize_card(object(card)).expect_err("no card").to_string();
+        let refused = |card: Value| normalize_card(json_object(card)).expect_err("no card").to_string();
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
         assert!(refused(json!({"name": "a", "version": "1"})).contains("agentCard.supportedInterfaces"));
@@ -506,7 +506,7 @@ mod tests {
 
     #[test]
     fn registered_endpoints_replace_card_endpoints() {
-        let card = object(
+        let card = json_object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "jsonrpc",
             "protocolVersion": "0.3.0"}),
         );
@@ -517,7 +517,7 @@ mod tests {
         let at = |address: &str, sent: Value| Endpoint {
             address: address.to_owned(),
             port: 80,
-            metadata: Endpoint::build_instance_metadata(&object(sent)),
+            metadata: Endpoint::build_instance_metadata(&json_object(sent)),
         };
         let endpoints = [
             at("fd00::1", json!({"transport": "GRPC", "supportTls": true})),
@@ -538,17 +538,17 @@ mod tests {
 
     #[test]
     fn summary_tracks_versions() {
-        let card = |version: &str| object(json!({"name": "a", "version": version, "description": version}));
+        let card = |version: &str| json_object(json!({"name": "a", "version": version, "description": version}));
         let mut summary = AgentSummary::default();
         summary.release_version(&card("1.0.0"), "SERVICE", false, 0);
         summary.release_version(&card("2.0.0"), "URL", false, 1_000);
         assert_eq!(
-            (summary.latest(), summary.registration_type()),
+            (summary.latest_version(), summary.registration_type()),
             (Some("1.0.0"), Some("SERVICE"))
         );
         assert!(summary.remove_version("1.0.0"));
         assert_eq!(
-            (summary.latest(), &summary.0["versionDetails"][0]["latest"]),
+            (summary.latest_version(), &summary.0["versionDetails"][0]["latest"]),
             (Some("2.0.0"), &json!(true))
         );
         assert!(!summary.remove_version("2.0.0"));

@@ -87,7 +87,7 @@ impl ExportedAiVersion {
     ///
     /// # Errors
     /// The reason why this registry cannot store the version.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
             return Err("the version is not a semantic version such as 1.0.0".to_owned());
         }
@@ -122,7 +122,7 @@ impl ExportedAiVersion {
     }
 
     /// Lists the properties, other than content, that differ from another version with the same number.
-    pub fn differences(
+    pub fn differing_properties(
         &self,
         state: State,
         labels: &[Box<str>],
@@ -153,7 +153,7 @@ impl std::fmt::Display for ExportedAiVersion {
 impl Resource {
     /// Lists the properties in which the stored version differs from the exported version `copy`, whose
     /// content has the given MD5. Returns `None` if that version is not stored.
-    pub fn differences(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
+    pub fn differing_properties(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
             .labels
@@ -167,7 +167,7 @@ impl Resource {
             is_disabled: self.is_disabled,
         };
         let content = md5.is_some_and(|md5| md5 != stored.md5).then_some("content");
-        let others = copy.differences(stored.state, &labels, &settings);
+        let others = copy.differing_properties(stored.state, &labels, &settings);
         Some(content.into_iter().chain(others).collect())
     }
 
@@ -248,18 +248,18 @@ mod tests {
         );
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
-        assert_eq!(resource.differences(&first, None), None);
+        assert_eq!(resource.differing_properties(&first, None), None);
         resource.import_version(&first, false).expect("it is new");
         resource.revision = 1;
         assert_eq!(
-            resource.differences(&first, Some(Md5::of(&first.content))),
+            resource.differing_properties(&first, Some(Md5::of(&first.content))),
             Some(vec![])
         );
         resource.import_version(&second, false).expect("another version");
-        let differences = resource.differences(&second, Some(Md5::of(b"other")));
+        let differences = resource.differing_properties(&second, Some(Md5::of(b"other")));
         assert_eq!(differences, Some(vec!["content", "labels", "enabled"]));
         resource.import_version(&second, true).expect("it is replaced");
-        assert_eq!(resource.differences(&second, None), Some(vec![]));
+        assert_eq!(resource.differing_properties(&second, None), Some(vec![]));
         assert_eq!(resource.versions.len(), 2);
     }
 
@@ -271,7 +271,7 @@ mod tests {
             serde_json::from_str::<ExportedAiVersion>(&sent).ok().as_ref(),
             Some(&good)
         );
-        assert_eq!(good.check(), Ok(()));
+        assert_eq!(good.validate(), Ok(()));
         let [mut no_prompt, mut no_zip] = [good.clone(), good];
         no_prompt.content = Bytes::from_static(b"Hi");
         no_zip.kind = Kind::Skill;
@@ -281,7 +281,7 @@ mod tests {
             exported_version("a\0b", State::Online),
             exported_version("", State::Online),
         ] {
-            assert!(bad.check().is_err(), "{bad}");
+            assert!(bad.validate().is_err(), "{bad}");
         }
     }
 }

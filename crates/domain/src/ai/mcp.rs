@@ -15,7 +15,7 @@ mod specification;
 use serde_json::{Value, json};
 
 pub use self::hidden_versions::VersionTransition;
-pub use self::relocation::{relocate_config_content, relocate_specification, set_own_namespace};
+pub use self::relocation::{relocate_config_content, relocate_specification, set_original_namespace};
 pub use self::specification::{
     InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,
 };
@@ -159,7 +159,7 @@ pub fn is_marked_latest(server: &Object) -> bool {
 }
 
 /// Whether clients start the MCP server as a local process, so that it has no address.
-pub fn is_local(server: &Object) -> bool {
+pub fn is_local_process_server(server: &Object) -> bool {
     string_field(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
 
@@ -213,16 +213,16 @@ pub fn owning_server_name(service: &ServiceKey) -> Option<String> {
 /// like an agent name. A name that already looks encoded is encoded again, to avoid collisions with the
 /// services of another server.
 fn encode_server_name(name: &str) -> String {
-    if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
+    if validate::service_name(name).is_ok() && agent::unescape_name(name).is_none() {
         return name.to_owned();
     }
-    agent::escape(name)
+    agent::escape_name(name)
 }
 
 /// Extracts the MCP server name from the name of a service that the registry created.
 fn server_name_from_service(service: &str) -> Option<String> {
     let name = name_from_service_name(service)?;
-    Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
+    Some(agent::unescape_name(name).unwrap_or_else(|| name.to_owned()))
 }
 
 /// Returns the service in which the backend instances of an MCP server version register.
@@ -354,7 +354,7 @@ impl McpServerSummary {
     /// Parses an MCP server summary. `None` if it is not an object with a name, which can happen after a
     /// manual edit.
     pub fn parse(content: &[u8]) -> Option<McpServerSummary> {
-        summary::read(content).map(McpServerSummary)
+        summary::parse_summary(content).map(McpServerSummary)
     }
 
     /// Name of the MCP server.
@@ -369,8 +369,8 @@ impl McpServerSummary {
 
     /// The version served when a client does not request one. Falls back to the highest version if none is
     /// marked as latest.
-    pub fn latest(&self) -> Option<&str> {
-        summary::latest(&self.0)
+    pub fn latest_version(&self) -> Option<&str> {
+        summary::latest_version(&self.0)
     }
 
     /// Returns the details of all published versions, as sent to clients.
@@ -401,7 +401,7 @@ impl McpServerSummary {
             None => all.push(detail),
         }
         self.0.insert("versionDetails".to_owned(), all.into());
-        self.remove_hidden(&version);
+        self.remove_hidden_version(&version);
         if as_latest || is_first {
             self.copy_shared_fields(server);
             self.0.insert("latestPublishedVersion".to_owned(), version.into());
@@ -457,7 +457,7 @@ impl McpServerSummary {
 
     /// Converts the MCP server summary into a list item.
     pub fn into_list_item(mut self) -> Object {
-        if let Some(latest) = self.latest().map(str::to_owned) {
+        if let Some(latest) = self.latest_version().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
             self.0.insert("versionDetail".to_owned(), detail);
             self.0.insert("version".to_owned(), latest.into());
@@ -476,7 +476,7 @@ impl McpServerSummary {
 mod tests {
     use super::*;
 
-    fn object(value: Value) -> Object {
+    fn json_object(value: Value) -> Object {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),
@@ -504,14 +504,14 @@ mod tests {
     #[test]
     fn summary_tracks_versions() {
         let server = |version: &str| {
-            object(
+            json_object(
                 json!({"name": "weather", "protocol": "mcp-sse", "versionDetail": {"version": version},
                 "description": version, "frontProtocol": null}),
             )
         };
         let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1.0.0"), false, 0);
-        assert_eq!(summary.latest(), Some("1.0.0"), "the first version is the latest");
+        assert_eq!(summary.latest_version(), Some("1.0.0"), "the first version is the latest");
         summary.release_version("7", &server("1.10.0"), false, 1_000);
         summary.release_version("7", &server("1.9.0"), true, 2_000);
         assert_eq!(
@@ -519,7 +519,7 @@ mod tests {
             ["1.0.0", "1.10.0", "1.9.0"]
         );
         assert_eq!(
-            (summary.latest(), &summary.0["description"]),
+            (summary.latest_version(), &summary.0["description"]),
             (Some("1.9.0"), &json!("1.9.0"))
         );
         let again = McpServerSummary::parse(summary.to_config_content().as_bytes()).expect("a summary");
@@ -529,10 +529,10 @@ mod tests {
             Some(json!({"version": "1.9.0", "release_date": "1970-01-01T00:00:02Z", "is_latest": true}))
         );
         assert!(summary.remove_version("1.9.0"));
-        assert_eq!(summary.latest(), Some("1.10.0"));
+        assert_eq!(summary.latest_version(), Some("1.10.0"));
         assert!(summary.remove_version("1.0.0"));
         assert!(!summary.remove_version("1.10.0"));
-        assert_eq!(summary.latest(), None);
+        assert_eq!(summary.latest_version(), None);
         for wrong in ["", "[]", "{}", r#"{"name":""}"#, r#"{"name":7}"#] {
             assert_eq!(McpServerSummary::parse(wrong.as_bytes()), None, "{wrong}");
         }
@@ -540,7 +540,7 @@ mod tests {
 
     #[test]
     fn version_changes_keep_server_disabled() {
-        let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
+        let server = |version: &str| json_object(json!({"name": "weather", "version": version, "enabled": true}));
         let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1"), true, 0);
         assert_eq!(summary.0[ENABLED_FIELD], true);
@@ -555,7 +555,7 @@ mod tests {
 
     #[test]
     fn addresses_come_from_referenced_services() {
-        let server = object(json!({"protocol": "http", "remoteServerConfig": {
+        let server = json_object(json!({"protocol": "http", "remoteServerConfig": {
             "exportPath": "/sse",
             "serviceRef": {"namespaceId": "public", "groupName": "g", "serviceName": "back", "transportProtocol": "http"},
             "frontEndpointConfigList": [
@@ -578,8 +578,8 @@ mod tests {
             backend_service_ref(&server).map(|service| service.service),
             Some("front".to_owned())
         );
-        let mut local = object(json!({"protocol": "stdio"}));
-        assert!(is_local(&local) && backend_service_ref(&local).is_none());
+        let mut local = json_object(json!({"protocol": "stdio"}));
+        assert!(is_local_process_server(&local) && backend_service_ref(&local).is_none());
         let service = ServiceRef {
             group: "g".to_owned(),
             ..ServiceRef::default()

@@ -244,7 +244,7 @@ impl Resource {
     }
 
     /// The highest online version.
-    pub fn latest(&self) -> Option<&StoredVersion> {
+    pub fn latest_version(&self) -> Option<&StoredVersion> {
         self.online_versions()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
@@ -266,10 +266,10 @@ impl Resource {
         };
         match (version, label) {
             (Some(version), _) => online(version),
-            (None, None | Some(LATEST_LABEL)) => self.latest(),
+            (None, None | Some(LATEST_LABEL)) => self.latest_version(),
             (None, Some(label)) => {
                 let labelled = self.labels.get(label).and_then(|version| online(version));
-                labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest()).flatten())
+                labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest_version()).flatten())
             }
         }
     }
@@ -293,7 +293,7 @@ impl Resource {
             return Err(AiResourceError::HasDraft(self.versions[at].version.clone()));
         }
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
-        let version = match self.available_version(wanted) {
+        let version = match self.choose_unused_version(wanted) {
             Ok(version) => version,
             Err(rejection) => {
                 if let Some((at, draft)) = replaced {
@@ -323,7 +323,7 @@ impl Resource {
 
     /// Returns the requested version number or, by default, the next one. Fails if the number is not
     /// available.
-    fn available_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
+    fn choose_unused_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
         let version: Box<str> = match wanted {
             Some(text) => {
                 let version = Version::parse(text)
@@ -356,8 +356,8 @@ impl Resource {
     }
 
     /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
-    pub fn description_version(&self) -> Option<&StoredVersion> {
-        self.latest().or(self.versions.last())
+    pub fn version_providing_description(&self) -> Option<&StoredVersion> {
+        self.latest_version().or(self.versions.last())
     }
 
     /// Chooses the version for a skill upload. If the version declared in the upload is not higher than all
@@ -413,7 +413,7 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn change_draft(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
+    pub fn update_draft_content(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
@@ -447,7 +447,7 @@ impl Resource {
             Some(version) => version.into(),
             None => self.draft().ok_or(AiResourceError::NoDraft)?.version.clone(),
         };
-        self.transition(&version, now_ms, State::Online, "a draft", |state| {
+        self.transition_version(&version, now_ms, State::Online, "a draft", |state| {
             state == State::Draft
         })?;
         Ok(version)
@@ -458,7 +458,7 @@ impl Resource {
     /// # Errors
     /// There is no such version, or it was not submitted.
     pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Online, "a submitted version", |state| {
+        self.transition_version(version, now_ms, State::Online, "a submitted version", |state| {
             state != State::Draft
         })
     }
@@ -468,7 +468,7 @@ impl Resource {
     /// # Errors
     /// There is no such version.
     pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Online, "", |_| true)
+        self.transition_version(version, now_ms, State::Online, "", |_| true)
     }
 
     /// Takes a published version offline.
@@ -476,12 +476,12 @@ impl Resource {
     /// # Errors
     /// There is no such version, or it was not published.
     pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Offline, "a published version", |state| {
+        self.transition_version(version, now_ms, State::Offline, "a published version", |state| {
             state != State::Draft
         })
     }
 
-    fn transition(
+    fn transition_version(
         &mut self,
         version: &str,
         now_ms: i64,
@@ -545,7 +545,7 @@ impl Resource {
     /// The labels as clients see them, with [`LATEST_LABEL`].
     pub fn labels_with_latest(&self) -> BTreeMap<Box<str>, Box<str>> {
         let latest = self
-            .latest()
+            .latest_version()
             .map(|stored| (LATEST_LABEL.into(), stored.version.clone()));
         self.labels.clone().into_iter().chain(latest).collect()
     }
@@ -626,7 +626,7 @@ mod tests {
         );
         assert_eq!(create_test_draft(&mut resource, Some("1.0.0")), "1.0.0");
         assert_eq!(resource.force_publish("1.0.0", 4), Ok(()));
-        assert_eq!(resource.latest().map(|stored| &*stored.version), Some("1.0.0"));
+        assert_eq!(resource.latest_version().map(|stored| &*stored.version), Some("1.0.0"));
         resource.take_offline("1.0.0", 5).expect("it was published");
         assert_eq!(
             resource
@@ -659,7 +659,7 @@ mod tests {
             .create_draft(None, true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("0.0.1", 2));
-        let changed = resource.change_draft(content("w")).expect("a draft");
+        let changed = resource.update_draft_content(content("w")).expect("a draft");
         assert_eq!(changed, [("0.0.1".into(), Some(Bytes::from_static(b"w")))]);
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
         assert_eq!(resource.delete_draft(), Err(AiResourceError::NoDraft));

@@ -255,7 +255,7 @@ pub fn format_paths(paths: impl IntoIterator<Item = String>) -> String {
 }
 
 /// Removes the files of a directory from `files` and returns them.
-fn take_directory(files: &mut Files, dir: &str) -> Files {
+fn take_files_in_directory(files: &mut Files, dir: &str) -> Files {
     let inside = files.extract_if(.., |path, _| path.starts_with(dir));
     let inside = inside.filter_map(|(path, file)| Some((path.strip_prefix(dir)?.to_owned(), file)));
     inside.collect()
@@ -298,7 +298,7 @@ impl Skill {
         let dirs = skill_directories(&files);
         let files = match dirs.as_slice() {
             [] => return Err(InvalidSkill::MissingSkillMd),
-            [dir] => take_directory(&mut files, dir),
+            [dir] => take_files_in_directory(&mut files, dir),
             _ => return Err(InvalidSkill::MultipleSkills(format_paths(dirs))),
         };
         let fields = front_matter::read(
@@ -325,7 +325,7 @@ impl Skill {
         let mut skills: Vec<Skill> = Vec::new();
         for dir in skill_directories(&files) {
             let shown = dir.trim_end_matches('/').to_owned();
-            match Skill::from_files(take_directory(&mut files, &dir)) {
+            match Skill::from_files(take_files_in_directory(&mut files, &dir)) {
                 Ok(skill) if skills.iter().any(|other| other.name == skill.name) => {
                     failed.push((shown, InvalidSkill::DuplicateName(skill.name)));
                 }
@@ -371,7 +371,7 @@ impl Skill {
     ///
     /// # Errors
     /// See [`InvalidSkill`].
-    pub fn from_card(card: &Object) -> Result<Skill, InvalidSkill> {
+    pub fn from_skill_card_json(card: &Object) -> Result<Skill, InvalidSkill> {
         let main = string_field(card, "skillMd").ok_or(InvalidSkill::MissingSkillMd)?;
         let mut files = Files::from([(SKILL_MD_FILE_NAME.to_owned(), File::non_executable(main))]);
         let mut bytes = main.len();
@@ -405,7 +405,7 @@ impl Skill {
         Ok(skill)
     }
 
-    /// Serializes the skill in the format that [`Skill::from_card`] reads. The content of binary files is omitted.
+    /// Serializes the skill in the format that [`Skill::from_skill_card_json`] reads. The content of binary files is omitted.
     pub fn to_skill_card_json(&self) -> Value {
         let others = self.files.iter().filter(|(path, _)| *path != SKILL_MD_FILE_NAME);
         let resource = others.map(|(path, file)| {

@@ -8,7 +8,7 @@ const VERSION_DETAILS_FIELD: &str = "versionDetails";
 const LATEST_VERSION_FIELD: &str = "latestPublishedVersion";
 
 /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-pub(super) fn read(content: &[u8]) -> Option<Object> {
+pub(super) fn parse_summary(content: &[u8]) -> Option<Object> {
     let summary: Object = serde_json::from_slice(content).ok()?;
     string_field(&summary, "name")?;
     Some(summary)
@@ -22,14 +22,14 @@ pub(super) fn versions(summary: &Object) -> impl Iterator<Item = &str> {
 
 /// The version served when a client does not request one. Falls back to the highest version if none is marked
 /// as latest.
-pub(super) fn latest(summary: &Object) -> Option<&str> {
+pub(super) fn latest_version(summary: &Object) -> Option<&str> {
     let published = string_field(summary, LATEST_VERSION_FIELD);
     published.or_else(|| versions(summary).max_by(|one, other| version::compare(one, other)))
 }
 
 /// The details of all versions, with the field `mark` set to whether the version is the latest.
 pub(super) fn version_details_with_latest_flag(summary: &Object, mark: &str) -> Value {
-    let latest = latest(summary);
+    let latest = latest_version(summary);
     let mut all = array_field(summary, VERSION_DETAILS_FIELD).to_vec();
     for detail in all.iter_mut().filter_map(Value::as_object_mut) {
         let is_latest = string_field(detail, "version") == latest;
@@ -46,7 +46,7 @@ pub(super) fn remove_version(summary: &mut Object, version: &str, mark: &str) ->
     summary.insert(VERSION_DETAILS_FIELD.to_owned(), all.into());
     if string_field(summary, LATEST_VERSION_FIELD) == Some(version) {
         summary.remove(LATEST_VERSION_FIELD);
-        if let Some(greatest) = latest(summary).map(str::to_owned) {
+        if let Some(greatest) = latest_version(summary).map(str::to_owned) {
             summary.insert(LATEST_VERSION_FIELD.to_owned(), greatest.into());
         }
     }

@@ -128,7 +128,7 @@ impl ManifestFormat {
     pub(super) fn read(self, text: &[u8], files: usize) -> Result<Manifest, String> {
         match self {
             ManifestFormat::V1 => {
-                let text = decode(text).map_err(|reason| self.error_message(reason))?;
+                let text = decode_manifest_text(text).map_err(|reason| self.error_message(reason))?;
                 let lines = text.lines().filter(|line| !line.trim().is_empty());
                 let pair = |line: &str| {
                     let (key, name) = line.split_once(".app=")?;
@@ -163,7 +163,7 @@ pub const MANIFEST_FILE_NAME: &str = ".metadata.yml";
 /// # Errors
 /// The reason why the manifest is invalid.
 pub fn read_manifest(text: &[u8]) -> Result<BTreeMap<String, ConfigDescriptor>, String> {
-    let read = decode(text)
+    let read = decode_manifest_text(text)
         .map_err(str::to_owned)
         .and_then(|text| parse_rows_any_yaml_version(&text));
     read.map_err(|reason| ManifestFormat::V2.error_message(reason))
@@ -179,7 +179,7 @@ pub fn write_manifest(configs: &BTreeMap<String, ConfigDescriptor>) -> String {
 }
 
 /// Decodes a manifest. Windows editors write a byte order mark, and some use UTF-16.
-fn decode(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
+fn decode_manifest_text(text: &[u8]) -> Result<Cow<'_, str>, &'static str> {
     let (text, _, is_broken) = UTF_8.decode(text);
     if is_broken {
         Err("the file is not valid UTF-8")
@@ -226,7 +226,7 @@ impl Manifest {
     }
 
     /// Paths of the manifest's configs that have no matching entry in the archive.
-    pub(super) fn remaining_paths(&self) -> impl Iterator<Item = String> {
+    pub(super) fn unmatched_paths(&self) -> impl Iterator<Item = String> {
         let rows = match self {
             Manifest::V2(rows) => Some(rows),
             Manifest::Missing | Manifest::V1(_) => None,

@@ -38,7 +38,7 @@ fn read_archive(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
     assert_eq!(archive.unrecognized_entries(), [] as [&str; 0]);
     let count = archive.configs().len();
     (0..count)
-        .map(|position| archive.config(position, 1 << 20).expect("a content"))
+        .map(|position| archive.read_config(position, 1 << 20).expect("a content"))
         .collect()
 }
 
@@ -341,7 +341,7 @@ fn corruption_and_zip_bombs_are_reported() {
         &[(config_descriptor("g", "a"), &"x".repeat(10_000))],
     );
     let mut archive = open(file.clone()).expect("an archive");
-    let reported = archive.config(0, 9_999).unwrap_err();
+    let reported = archive.read_config(0, 9_999).unwrap_err();
     assert!(reported.contains("exceeds 9999 bytes"), "{reported}");
     // Property: after changing any single byte, reading gives the same contents or an error.
     for place in 0..file.len() {
@@ -352,7 +352,7 @@ fn corruption_and_zip_bombs_are_reported() {
         };
         let count = archive.configs().len();
         for position in 0..count {
-            if let Ok((_, content)) = archive.config(position, 1 << 20) {
+            if let Ok((_, content)) = archive.read_config(position, 1 << 20) {
                 assert_eq!(content, "x".repeat(10_000), "byte {place}");
             }
         }

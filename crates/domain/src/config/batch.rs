@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use super::change::{self, ChangeIds, PublishRejection, VersionsAfter, VersionsBefore};
+use super::change::{self, ConfigAndHistoryIds, PublishRejection, VersionsAfterChange, VersionsBeforeChange};
 use super::{
     Authorship, ConfigChangeResult, Entry, GrayError, GrayVersions, Publish, Removal, VersionSelector,
 };
@@ -145,12 +145,12 @@ impl Step {
     }
 
     /// The result of this batch step; `None` if there is nothing to remove.
-    fn compute_edit(
+    fn compute_change_result(
         &self,
         StoredConfigVersions { formal, grays }: &StoredConfigVersions,
-        numbers: ChangeIds,
+        numbers: ConfigAndHistoryIds,
     ) -> Result<Option<ConfigChangeResult>, BatchStepError> {
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays,
             stores_all_attributes: true,
@@ -175,7 +175,7 @@ impl Step {
 pub fn evaluate_batch(
     steps: &[Step],
     stored: impl Fn(&ConfigKey) -> StoredConfigVersions,
-    numbers: impl Fn(usize) -> ChangeIds,
+    numbers: impl Fn(usize) -> ConfigAndHistoryIds,
 ) -> Result<Vec<ValidatedStep<'_>>, (usize, BatchStepError)> {
     let mut seen: HashMap<&ConfigKey, StoredConfigVersions> = HashMap::new();
     let mut decided = Vec::with_capacity(steps.len());
@@ -185,14 +185,14 @@ pub fn evaluate_batch(
             return Err((position, BatchStepError::PreconditionFailed));
         }
         let edit = step
-            .compute_edit(now, numbers(position))
+            .compute_change_result(now, numbers(position))
             .map_err(|rejection| (position, rejection))?;
         let Some(edit) = edit else { continue };
         let before = now.clone();
         match &edit.after {
-            VersionsAfter::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
-            VersionsAfter::NoFormal => now.formal = None,
-            VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => now.grays = all.clone(),
+            VersionsAfterChange::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
+            VersionsAfterChange::NoFormal => now.formal = None,
+            VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => now.grays = all.clone(),
         }
         decided.push(ValidatedStep {
             before,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, HistoryId,
-    HistoryPosition, Operation,
+    PackedHistoryRange, Operation,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
@@ -139,7 +139,7 @@ pub struct ImportedChange {
 
 impl ImportedChange {
     /// Converts the config change into a local history row.
-    pub fn to_history_row(&self, key: &ConfigKey, numbers: ChangeIds) -> ConfigHistoryRow {
+    pub fn to_history_row(&self, key: &ConfigKey, numbers: ConfigAndHistoryIds) -> ConfigHistoryRow {
         ConfigHistoryRow {
             id: numbers.history,
             key: key.clone(),
@@ -239,7 +239,7 @@ pub struct Removal {
 /// The config ID and history ID reserved for a config change, derived from its log index and its position
 /// within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ChangeIds {
+pub struct ConfigAndHistoryIds {
     /// ID for a newly created config or gray version.
     pub config: ConfigId,
     /// ID for the history row.
@@ -248,7 +248,7 @@ pub struct ChangeIds {
 
 /// The versions of a config before a change.
 #[derive(Clone, Copy, Debug)]
-pub struct VersionsBefore<'a> {
+pub struct VersionsBeforeChange<'a> {
     /// The stable version.
     pub formal: Option<&'a Entry>,
     /// The gray versions.
@@ -261,7 +261,7 @@ pub struct VersionsBefore<'a> {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigChangeResult {
     /// The versions to be stored.
-    pub after: VersionsAfter,
+    pub after: VersionsAfterChange,
     /// The history row of the config change.
     pub history: ConfigHistoryRow,
     /// Whether the config change is visible to clients, because the content or a gray rule differs.
@@ -270,7 +270,7 @@ pub struct ConfigChangeResult {
 
 /// The versions to be stored after a config change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum VersionsAfter {
+pub enum VersionsAfterChange {
     /// The new stable version.
     Formal(Box<EntryWithAuthor>),
     /// The stable version is removed.
@@ -297,9 +297,9 @@ pub enum PublishRejection {
 /// # Errors
 /// The expected MD5 does not match, or the gray version is invalid or exceeds the limit.
 pub fn publish(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     let mut edit = match &publish.version {
         VersionSelector::Formal => publish_stable(before, publish, numbers),
@@ -311,19 +311,19 @@ pub fn publish(
 
 /// Computes the result of a removal; `None` if there is nothing to remove.
 pub fn remove(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     removal: &Removal,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Option<ConfigChangeResult> {
     let (mut history, after) = match &removal.gray_name {
         None => {
             let history = stable_history_row(before.formal?, Operation::Delete, &removal.authorship, numbers);
-            (history, VersionsAfter::NoFormal)
+            (history, VersionsAfterChange::NoFormal)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
             let history = gray_history_row(gray, Operation::Delete, &removal.authorship, numbers);
-            let after = VersionsAfter::NoGray(
+            let after = VersionsAfterChange::NoGray(
                 name.as_str().into(),
                 before.grays.with_version_replaced(name, None),
             );
@@ -339,9 +339,9 @@ pub fn remove(
 }
 
 fn publish_stable(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     let old = before.formal;
     check_precondition(publish, old.map(|entry| entry.md5))?;
@@ -358,7 +358,7 @@ fn publish_stable(
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
-        history: HistoryPosition::default(),
+        history: PackedHistoryRange::default(),
     };
     let history = match old {
         Some(old) => stable_history_row(old, Operation::Update, &publish.authorship, numbers),
@@ -371,18 +371,18 @@ fn publish_stable(
         ip: publish.authorship.ip.clone(),
     };
     Ok(ConfigChangeResult {
-        after: VersionsAfter::Formal(Box::new(detail)),
+        after: VersionsAfterChange::Formal(Box::new(detail)),
         history,
         affects_clients,
     })
 }
 
 fn publish_gray(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
     name: &str,
     rule: &GrayRule,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     rule.check()?;
     if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
@@ -425,7 +425,7 @@ fn publish_gray(
     let affects_clients = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
     let all = before.grays.with_version_replaced(name, Some(gray.clone()));
     Ok(ConfigChangeResult {
-        after: VersionsAfter::Gray(gray, all),
+        after: VersionsAfterChange::Gray(gray, all),
         history,
         affects_clients,
     })
@@ -444,7 +444,7 @@ fn stable_history_row(
     entry: &Entry,
     operation: Operation,
     authorship: &Authorship,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> ConfigHistoryRow {
     ConfigHistoryRow {
         id: numbers.history,
@@ -468,7 +468,7 @@ fn gray_history_row(
     gray: &Gray,
     operation: Operation,
     authorship: &Authorship,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> ConfigHistoryRow {
     ConfigHistoryRow {
         id: numbers.history,

@@ -35,21 +35,21 @@ pub struct Entry {
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
     /// Cached range of this config's history rows, which saves a table lookup on the next write.
-    pub history: HistoryPosition,
+    pub history: PackedHistoryRange,
 }
 
 /// The range of a config's history rows, packed into 64 bits (`state/history_heads.rs`); 0 if it is not
 /// known. It is ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct HistoryPosition(pub u64);
+pub struct PackedHistoryRange(pub u64);
 
-impl PartialEq for HistoryPosition {
-    fn eq(&self, _: &HistoryPosition) -> bool {
+impl PartialEq for PackedHistoryRange {
+    fn eq(&self, _: &PackedHistoryRange) -> bool {
         true
     }
 }
 
-impl Eq for HistoryPosition {}
+impl Eq for PackedHistoryRange {}
 
 /// The stable version of a config with the author of its latest publish, which is read from the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -196,7 +196,7 @@ impl GrayRule {
     pub fn first_invalid_address(&self) -> Option<&str> {
         let parts = self.expression.split(',').map(str::trim);
         let mut given = parts.filter(|part| !part.is_empty());
-        given.find(|part| self.kind == RuleKind::Beta && !is_address(part))
+        given.find(|part| self.kind == RuleKind::Beta && !is_ip_or_host_name(part))
     }
 
     /// Returns whether the gray rule matches this client.
@@ -223,7 +223,7 @@ impl GrayRule {
 
 /// Returns whether the string is an IP address or a host name. SDKs can be configured to send a host name instead of an
 /// IP address.
-fn is_address(text: &str) -> bool {
+fn is_ip_or_host_name(text: &str) -> bool {
     let (address, _zone) = address::strip_brackets(text)
         .split_once('%')
         .unwrap_or((address::strip_brackets(text), ""));
@@ -292,7 +292,7 @@ impl GrayVersions {
     }
 
     /// The gray version that this client sees, if any.
-    pub fn select(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
+    pub fn select_for_client(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
         self.0.iter().find(|gray| gray.rule.matches(client))
     }
 

@@ -18,14 +18,14 @@ pub(crate) const POSITION_BITS: u32 = 12;
 
 impl HistoryId {
     /// Log index of the entry that applied the config change.
-    pub fn index(self) -> u64 {
+    pub fn log_index(self) -> u64 {
         self.0 >> POSITION_BITS
     }
 }
 
 /// Whether a history message contains the reason that the author gave. The server may prepend an emergency
 /// note, and append the proposer, the approvers and a syntax warning.
-pub fn has_reason(message: &str, reason: &str) -> bool {
+pub fn message_contains_reason(message: &str, reason: &str) -> bool {
     let is_at_start = |text: &str| {
         let added = ["; no valid ", " (proposed by ", " (approved by "];
         let rest = text.strip_prefix(reason);
@@ -107,10 +107,10 @@ mod tests {
             "emergency: down; really; r7",
             "emergency: down; r7; no valid JSON, line 1, column 1",
         ] {
-            assert!(has_reason(message, "r7"), "{message}");
+            assert!(message_contains_reason(message, "r7"), "{message}");
         }
         for message in ["", "r70", "r7; hotfix", "undo: r7", "fix; r7", "emergency: r7"] {
-            assert!(!has_reason(message, "r7"), "{message}");
+            assert!(!message_contains_reason(message, "r7"), "{message}");
         }
     }
 }

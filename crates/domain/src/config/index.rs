@@ -7,7 +7,7 @@
 use std::collections::HashMap;
 use std::hash::BuildHasher;
 
-use storage::SecretHashBuilder;
+use storage::RandomSeedHashBuilder;
 
 use super::{ConfigId, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
@@ -55,7 +55,7 @@ impl<'a> NameMatcher<'a> {
     pub(super) fn new(
         query: &'a Query,
         visible: &'a VisibilityFilter,
-        hasher: &SecretHashBuilder,
+        hasher: &RandomSeedHashBuilder,
     ) -> NameMatcher<'a> {
         let exact = |pattern: &Pattern| match pattern {
             Pattern::Exact(text) => Some(hash(hasher, text)),
@@ -93,12 +93,12 @@ impl Index {
     }
 
     pub(super) fn get(&self, id: ConfigId) -> Option<&ConfigKey> {
-        let found = self.chunk_suffix(id).first()?;
+        let found = self.chunk_entries_from_id(id).first()?;
         (found.id == id).then_some(&found.key)
     }
 
     /// Adds a config. Its ID must not be in the index.
-    pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &SecretHashBuilder) {
+    pub(super) fn insert(&mut self, id: ConfigId, key: ConfigKey, hasher: &RandomSeedHashBuilder) {
         match self.groups.get_mut(key.group()) {
             Some(count) => *count += 1,
             None => drop(self.groups.insert(key.group().into(), 1)),
@@ -151,7 +151,7 @@ impl Index {
     }
 
     /// The configs from this ID to the end of their chunk. Empty after the last config.
-    pub(super) fn chunk_suffix(&self, id: ConfigId) -> &[IndexedConfigName] {
+    pub(super) fn chunk_entries_from_id(&self, id: ConfigId) -> &[IndexedConfigName] {
         let (number, place) = self.locate_id(id);
         match self.chunks.get(number) {
             Some(piece) if place < piece.len() => &piece[place..],
@@ -207,7 +207,7 @@ impl Index {
     }
 }
 
-fn hash(hasher: &SecretHashBuilder, text: &str) -> u32 {
+fn hash(hasher: &RandomSeedHashBuilder, text: &str) -> u32 {
     hasher.hash_one(text) as u32
 }
 
@@ -244,7 +244,7 @@ mod tests {
                 random ^= random << 17;
                 random % below
             };
-            let hasher = SecretHashBuilder::default();
+            let hasher = RandomSeedHashBuilder::default();
             let (mut index, mut model) = (Index::default(), BTreeMap::new());
             for step in 0..20_000u64 {
                 // The index first grows, then shrinks.
@@ -261,7 +261,7 @@ mod tests {
                 if step % 997 == 0 {
                     assert_eq!(ids(&index), model.keys().copied().collect::<Vec<_>>());
                     let from = next(6_100);
-                    let after = index.chunk_suffix(ConfigId(from)).first().map(|name| name.id.0);
+                    let after = index.chunk_entries_from_id(ConfigId(from)).first().map(|name| name.id.0);
                     assert_eq!(
                         after,
                         model.range(from..).next().map(|(id, _)| *id),
@@ -282,7 +282,7 @@ mod tests {
 
     #[test]
     fn sequential_inserts_fill_chunks() {
-        let (mut index, hasher) = (Index::default(), SecretHashBuilder::default());
+        let (mut index, hasher) = (Index::default(), RandomSeedHashBuilder::default());
         for id in 0..10 * CHUNK_LEN_MAX as u64 {
             index.insert(ConfigId(id), key(id), &hasher);
         }

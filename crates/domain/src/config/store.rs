@@ -8,7 +8,7 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use storage::SecretHashBuilder;
+use storage::RandomSeedHashBuilder;
 
 use super::index::{Index, IndexedConfigName, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
@@ -34,8 +34,8 @@ const CONFIG_OVERHEAD_BYTES: usize = 700;
 /// tables are never older than the store.
 #[derive(Debug)]
 pub struct Store {
-    hasher: SecretHashBuilder,
-    shards: Vec<RwLock<HashSet<KeyedEntry, SecretHashBuilder>>>,
+    hasher: RandomSeedHashBuilder,
+    shards: Vec<RwLock<HashSet<KeyedEntry, RandomSeedHashBuilder>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
     /// Gray versions by config. A config can have gray versions without a stable version.
@@ -83,7 +83,7 @@ pub enum SelectedVersion {
 impl Default for Store {
     fn default() -> Store {
         Store {
-            hasher: SecretHashBuilder::default(),
+            hasher: RandomSeedHashBuilder::default(),
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
             index: RwLock::default(),
             grays: RwLock::default(),
@@ -113,8 +113,8 @@ impl Store {
     }
 
     /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        if let Some(gray) = self.gray_versions(key).select(client) {
+    pub fn select_for_client(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
+        if let Some(gray) = self.gray_versions(key).select_for_client(client) {
             return Some(SelectedVersion::Gray(gray.clone()));
         }
         self.get(key).map(SelectedVersion::Formal)
@@ -129,7 +129,7 @@ impl Store {
     }
 
     /// Number of configs in a namespace.
-    pub fn count(&self, namespace: &NamespaceId) -> usize {
+    pub fn count_in_namespace(&self, namespace: &NamespaceId) -> usize {
         read_lock(&self.index).get(namespace).map_or(0, Index::len)
     }
 
@@ -154,7 +154,7 @@ impl Store {
     }
 
     /// Number of configs with gray versions.
-    pub fn gray_count(&self) -> usize {
+    pub fn gray_config_count(&self) -> usize {
         self.grays_len.load(Ordering::Acquire)
     }
 
@@ -177,7 +177,7 @@ impl Store {
             return Page::new(request, total, items);
         }
         if query.has_only_name_conditions() {
-            let (total, items) = self.page_of_names(query, visible, wanted);
+            let (total, items) = self.search_page_by_name(query, visible, wanted);
             return Page::new(request, total, items);
         }
         let (mut total, mut items) = (0, Vec::new());
@@ -266,7 +266,7 @@ impl Store {
     }
 
     /// The requested range of the visible configs whose names match the query, and their total number.
-    fn page_of_names(
+    fn search_page_by_name(
         &self,
         query: &Query,
         visible: &VisibilityFilter,
@@ -336,7 +336,7 @@ impl Store {
         seen: impl FnOnce(&[IndexedConfigName]),
     ) -> Option<ConfigId> {
         let index = read_lock(&self.index);
-        let piece = index.get(namespace)?.chunk_suffix(from);
+        let piece = index.get(namespace)?.chunk_entries_from_id(from);
         seen(piece);
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
     }
@@ -398,7 +398,7 @@ impl Store {
         self.bytes.fetch_sub(removed, Ordering::Relaxed);
     }
 
-    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, SecretHashBuilder>> {
+    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, RandomSeedHashBuilder>> {
         let hash = self.hasher.hash_one(key) as usize;
         &self.shards[hash % SHARDS]
     }
@@ -417,18 +417,18 @@ fn write_lock<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::change::{ChangeIds, VersionsAfter, VersionsBefore};
+    use crate::config::change::{ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
     use crate::config::{Authorship, HistoryId, Publish, change};
 
     fn entry(namespace: &str, data_id: &str, content: &str, id: u64) -> Arc<Entry> {
         let key = ConfigKey::new(&NamespaceId::new(namespace), "g", data_id);
         let publish = Publish::new(key, content.to_owned(), Authorship::default());
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: None,
             grays: &GrayVersions::default(),
             stores_all_attributes: true,
         };
-        let numbers = ChangeIds {
+        let numbers = ConfigAndHistoryIds {
             config: ConfigId(id),
             history: HistoryId(id),
         };
@@ -436,7 +436,7 @@ mod tests {
             .expect("publishes")
             .after
         {
-            VersionsAfter::Formal(detail) => Arc::new(detail.entry),
+            VersionsAfterChange::Formal(detail) => Arc::new(detail.entry),
             other => panic!("{other:?}"),
         }
     }
@@ -470,7 +470,7 @@ mod tests {
         let other = entry("", "d1", "other", 1);
         store.publish(&other.key.clone(), Some(other.clone()));
         let query = Query::all(NamespaceId::new("dev"));
-        let found = store.search(&query, &VisibilityFilter::everything(), page(2, 1_000));
+        let found = store.search(&query, &VisibilityFilter::allow_all(), page(2, 1_000));
         assert_eq!(
             (found.total, found.available, found.items.len()),
             (3_000, 3, 1_000)
@@ -482,7 +482,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&by_content, &VisibilityFilter::everything(), page(1, 10))
+                .search(&by_content, &VisibilityFilter::allow_all(), page(1, 10))
                 .total,
             111
         );
@@ -493,7 +493,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&exact, &VisibilityFilter::everything(), page(1, 10))
+                .search(&exact, &VisibilityFilter::allow_all(), page(1, 10))
                 .total,
             1
         );
@@ -501,7 +501,7 @@ mod tests {
             store
                 .search(
                     &Query::all(NamespaceId::default()),
-                    &VisibilityFilter::everything(),
+                    &VisibilityFilter::allow_all(),
                     page(1, 10)
                 )
                 .items,
@@ -542,7 +542,7 @@ mod tests {
         {
             let some = VisibilityFilter::from_pattern("dev:*e*:config/*1*");
             let contents = [Pattern::Any, Pattern::contains("t 1")].into_iter();
-            let everything = VisibilityFilter::everything();
+            let everything = VisibilityFilter::allow_all();
             for (content, visible) in
                 contents.flat_map(|content| [(content.clone(), &some), (content, &everything)])
             {
@@ -585,7 +585,7 @@ mod tests {
         let entry = entry("dev", "d", "x", 5);
         store.publish(&entry.key, Some(entry.clone()));
         assert_eq!(store.by_id(ConfigId(5)), Some(entry.clone()));
-        assert_eq!((store.len(), store.count(&NamespaceId::new("dev"))), (1, 1));
+        assert_eq!((store.len(), store.count_in_namespace(&NamespaceId::new("dev"))), (1, 1));
         store.publish(&entry.key, None);
         assert_eq!(store.get(&entry.key), None);
         assert_eq!(store.by_id(ConfigId(5)), None);

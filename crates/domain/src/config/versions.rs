@@ -15,7 +15,7 @@ pub struct ConfigVersionMd5s {
 impl ConfigVersionMd5s {
     /// MD5 of the version that this client sees; `None` if it sees none.
     pub fn md5_for_client(&self, client: &Client<'_>) -> Option<Md5> {
-        let gray = self.grays.select(client).map(|gray| gray.md5);
+        let gray = self.grays.select_for_client(client).map(|gray| gray.md5);
         gray.or(self.formal)
     }
 }

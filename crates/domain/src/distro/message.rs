@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use crate::model::ServiceKey;
-use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
+use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Timestamp};
 
 /// Summary of a node's replica of the instance records of one origin (a node ID and boot number).
 #[derive(Clone, Debug, PartialEq)]
@@ -29,7 +29,7 @@ pub struct OriginDigest {
 /// State of a node with incomplete instance data: it is still loading from peers, or no peer had more data and it is
 /// waiting for clients to register again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IncompleteData {
+pub struct IncompleteRegistryStatus {
     /// Remaining time in which clients are expected to re-register the previously known instances, in milliseconds. 0
     /// if the node had none.
     pub remaining_wait_ms: u64,
@@ -46,7 +46,7 @@ pub enum Message {
         /// instance records.
         known_revision: Option<(Origin, Revision)>,
         /// Set if the sender's instance data is incomplete.
-        incomplete: Option<IncompleteData>,
+        incomplete: Option<IncompleteRegistryStatus>,
     },
     /// Changes made by the sender. Peers that have acknowledged the same revision share one batch.
     Changes(Arc<Batch>),
@@ -67,7 +67,7 @@ pub enum Message {
         /// The sender's logical time.
         times: LogicalTimes,
         /// Set if the sender's instance data is incomplete.
-        incomplete: Option<IncompleteData>,
+        incomplete: Option<IncompleteRegistryStatus>,
         /// True if the sender has discarded removals that the receiver has not seen. The receiver must then
         /// fetch the differing buckets of the sender's own instance records, and acknowledge the revision
         /// that it has reached.
@@ -94,5 +94,5 @@ pub enum Message {
     /// separately.
     Bucket(BucketPage),
     /// New logical timestamps of the services whose visible content has changed on the sender.
-    Stamps(Vec<(ServiceKey, Stamp)>),
+    Stamps(Vec<(ServiceKey, Timestamp)>),
 }

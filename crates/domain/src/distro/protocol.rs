@@ -8,12 +8,12 @@ use std::sync::Arc;
 
 use crate::naming::bugs::{Bug, is_bug_enabled};
 use crate::naming::{
-    BUCKET_COUNT, Batch, BatchRejected, Digest, DropProgress, Origin, RecordKey, Registry, Revision,
+    BUCKET_COUNT, Batch, BatchRejected, Digest, ReplicaRemovalProgress, Origin, RecordKey, Registry, Revision,
 };
 
-use super::message::{IncompleteData, Message, OriginDigest};
+use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
 use fetch::BucketFetch;
-use stamps::PendingStamps;
+use stamps::ServiceTimestampOutbox;
 
 /// Maximum number of changes in a batch.
 const BATCH_CHANGES_MAX: usize = 256;
@@ -92,7 +92,7 @@ struct Peer {
     last_received_ms: u64,
     last_sent_ms: u64,
     /// Set if the peer's own instance data is incomplete.
-    incomplete: Option<IncompleteData>,
+    incomplete: Option<IncompleteRegistryStatus>,
     /// Other origin nodes whose instance records the peer has, and whether it is connected to them.
     origin_reachability: BTreeMap<Origin, bool>,
     pulls: BTreeMap<Origin, BucketFetch>,
@@ -127,7 +127,7 @@ pub struct Distro {
     /// The members among which services were distributed at the last check.
     last_live_members: BTreeSet<u64>,
     verified_ms: u64,
-    stamps: PendingStamps,
+    stamps: ServiceTimestampOutbox,
     /// True if a peer was lost since the last [`Distro::poll`].
     peer_lost: bool,
     /// When this node started loading instances from its peers; `None` once it has finished.
@@ -160,7 +160,7 @@ impl Distro {
             dropped_runs: BTreeMap::new(),
             last_live_members: BTreeSet::from([local_origin.node]),
             verified_ms: now_ms,
-            stamps: PendingStamps::new(now_ms),
+            stamps: ServiceTimestampOutbox::new(now_ms),
             peer_lost: false,
             loading_since: Some(now_ms),
             loaded_from_peer: false,
@@ -190,7 +190,7 @@ impl Distro {
 
     /// Waits until `until_ms` for clients to re-register the instances that this node had before it started. Complete
     /// data from a peer ends the wait early.
-    pub fn wait_for_clients(&mut self, until_ms: u64) {
+    pub fn set_reregistration_deadline(&mut self, until_ms: u64) {
         self.client_wait_deadline_ms = until_ms;
     }
 
@@ -211,9 +211,9 @@ impl Distro {
     }
 
     /// Set while this node's data is incomplete, so that starting peers prefer to load from others.
-    fn incomplete_data(&self, now_ms: u64) -> Option<IncompleteData> {
+    fn incomplete_registry_status(&self, now_ms: u64) -> Option<IncompleteRegistryStatus> {
         let lacks = self.is_loading() || self.is_waiting_for_clients(now_ms);
-        lacks.then(|| IncompleteData {
+        lacks.then(|| IncompleteRegistryStatus {
             remaining_wait_ms: self.client_wait_deadline_ms.saturating_sub(now_ms),
         })
     }
@@ -270,7 +270,7 @@ impl Distro {
         };
         self.peers.insert(peer, fresh);
         let newest_boot = registry
-            .origins()
+            .replicated_origins()
             .filter(|(origin, _, _)| origin.node == peer)
             .map(|(origin, known, _)| (origin, known))
             .max();
@@ -280,7 +280,7 @@ impl Distro {
             Message::Hello {
                 origin: self.local_origin,
                 known_revision: newest_boot,
-                incomplete: self.incomplete_data(now_ms),
+                incomplete: self.incomplete_registry_status(now_ms),
             },
         );
         true
@@ -296,7 +296,7 @@ impl Distro {
                 *heard_ms = peer.last_received_ms.max(*heard_ms);
             }
             self.peer_lost = true;
-            self.stamps.requeue_recent();
+            self.stamps.requeue_recently_sent();
         }
     }
 
@@ -324,7 +324,7 @@ impl Distro {
                 self.send_digests(now_ms, registry, from, false);
             }
             Message::Changes(batch) if Some(batch.origin) == peer.origin => {
-                self.on_changes(now_ms, registry, from, batch);
+                self.on_change_batch(now_ms, registry, from, batch);
             }
             Message::Ack {
                 origin,
@@ -352,7 +352,7 @@ impl Distro {
                 }
                 peer.incomplete = incomplete;
                 registry.advance_clocks(now_ms, times);
-                self.on_verify(now_ms, registry, from, digests, resync);
+                self.on_peer_digests(now_ms, registry, from, digests, resync);
             }
             Message::RequestDigests => self.send_digests(now_ms, registry, from, false),
             Message::Heartbeat { times } => registry.advance_clocks(now_ms, times),
@@ -368,10 +368,10 @@ impl Distro {
                     self.send_buckets(now_ms, registry, from, usize::MAX);
                 }
             }
-            Message::Bucket(bucket) => self.on_bucket(now_ms, registry, from, bucket),
+            Message::Bucket(bucket) => self.on_bucket_page(now_ms, registry, from, bucket),
             Message::Stamps(stamps) => {
                 for (service, stamp) in stamps {
-                    registry.raise_to_peer_stamp(now_ms, &service, stamp);
+                    registry.raise_to_peer_timestamp(now_ms, &service, stamp);
                 }
             }
             // The message is ignored: its origin does not match the sender, or it refers to a different boot
@@ -418,10 +418,10 @@ impl Distro {
                 self.enqueue(now_ms, peer, Message::Heartbeat { times });
             }
         }
-        self.check_live_members(now_ms, registry);
-        self.check_unreachable_origins(now_ms, registry);
-        self.send_stamps(now_ms, registry);
-        self.check_loading(now_ms, registry);
+        self.renew_deadlines_if_members_changed(now_ms, registry);
+        self.expire_unreachable_nodes(now_ms, registry);
+        self.send_timestamps(now_ms, registry);
+        self.finish_loading_if_ready(now_ms, registry);
         dead
     }
 
@@ -479,7 +479,7 @@ impl Distro {
         }
     }
 
-    fn on_changes(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
+    fn on_change_batch(&mut self, now_ms: u64, registry: &mut Registry, from: u64, batch: Arc<Batch>) {
         let origin = batch.origin;
         // A received batch has no other owner, so this does not copy it.
         let (known, resume) = match registry.apply_batch(now_ms, Arc::unwrap_or_clone(batch)) {
@@ -521,7 +521,7 @@ impl Distro {
             origin: self.local_origin,
             known: registry.newest_revision(),
             newest: registry.newest_revision(),
-            checksums: sums(registry.own_digest()),
+            checksums: sums(registry.local_records_digest()),
             since_contact_ms: 0,
             absent_ms: None,
         };
@@ -530,7 +530,7 @@ impl Distro {
             .filter_map(|peer| Some((peer.origin?, peer.last_received_ms)))
             .collect();
         let ago = |since: Option<&u64>| since.map_or(0, |since| now_ms.saturating_sub(*since));
-        let copies = registry.origins().filter_map(|(origin, known, _)| {
+        let copies = registry.replicated_origins().filter_map(|(origin, known, _)| {
             let heard_ms = living.get(&origin);
             let last_ms = || self.absent.get(&origin).max(self.last_contact_ms.get(&origin));
             Some(OriginDigest {
@@ -544,7 +544,7 @@ impl Distro {
         });
         let digests = std::iter::once(own).chain(copies).collect();
         let times = registry.logical_times(now_ms);
-        let incomplete = self.incomplete_data(now_ms);
+        let incomplete = self.incomplete_registry_status(now_ms);
         self.enqueue(
             now_ms,
             to,
@@ -559,23 +559,23 @@ impl Distro {
 
     /// Extends the deadlines of all instances when members connect or disconnect: heartbeats may now go to another
     /// node, and clients need time to reach it.
-    fn check_live_members(&mut self, now_ms: u64, registry: &mut Registry) {
+    fn renew_deadlines_if_members_changed(&mut self, now_ms: u64, registry: &mut Registry) {
         let living: BTreeSet<u64> = self.live_members().collect();
         if living != self.last_live_members {
             self.last_live_members = living;
             if !is_bug_enabled(Bug::NoFreshDeadline) {
-                registry.renew_deadlines(now_ms);
+                registry.renew_heartbeat_deadlines(now_ms);
             }
         }
     }
 
     /// Drops the instance records of an unreachable origin node once the grace period since its last message
     /// has ended.
-    fn check_unreachable_origins(&mut self, now_ms: u64, registry: &mut Registry) {
+    fn expire_unreachable_nodes(&mut self, now_ms: u64, registry: &mut Registry) {
         // A peer that has just connected may be able to reach an origin that this node cannot.
         let may_drop =
             self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
-        let origins: Vec<Origin> = registry.origins().map(|(origin, _, _)| origin).collect();
+        let origins: Vec<Origin> = registry.replicated_origins().map(|(origin, _, _)| origin).collect();
         // An origin node can be known to be unreachable before its instance records have been fetched.
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
         self.absent
@@ -595,7 +595,7 @@ impl Distro {
             let since = *self.absent.entry(origin).or_insert(heard_ms.unwrap_or(now_ms));
             let since = since.max(heard_ms.unwrap_or_default());
             if now_ms >= since + ADOPT_AFTER_MS && may_drop {
-                registry.adopt_records(now_ms, origin, heard_ms.unwrap_or_default());
+                registry.adopt_failed_node_instances(now_ms, origin, heard_ms.unwrap_or_default());
             }
             let grace_ms = if is_bug_enabled(Bug::NoGrace) {
                 0
@@ -604,12 +604,12 @@ impl Distro {
             };
             if now_ms >= since + grace_ms && may_drop && !is_bug_enabled(Bug::GraceNeverEnds) {
                 self.dropped_runs.insert(origin.node, origin.boot);
-                match registry.drop_origin(now_ms, origin) {
-                    DropProgress::All => drop(self.absent.remove(&origin)),
+                match registry.drop_records_of_origin(now_ms, origin) {
+                    ReplicaRemovalProgress::All => drop(self.absent.remove(&origin)),
                     // The next poll drops more of the unreachable node's instance records.
-                    DropProgress::More => {}
+                    ReplicaRemovalProgress::More => {}
                     // The remaining records are checked again after [`VERIFY_INTERVAL_MS`].
-                    DropProgress::TombstonesRemain => {
+                    ReplicaRemovalProgress::TombstonesRemain => {
                         let again = (now_ms + VERIFY_INTERVAL_MS).saturating_sub(GRACE_PERIOD_MS);
                         self.absent.insert(origin, again);
                     }
@@ -640,7 +640,7 @@ impl Distro {
     /// already set. Otherwise it waits as long as its peers do, since they only have what a few clients have registered
     /// so far. It also waits if it could not reach all members, because a missing one may have more data. After the
     /// wait its data counts as complete.
-    fn check_loading(&mut self, now_ms: u64, registry: &Registry) {
+    fn finish_loading_if_ready(&mut self, now_ms: u64, registry: &Registry) {
         let has_sent_all = |peer: &Peer| match (peer.origin, peer.load_to) {
             (Some(origin), Some(to)) => registry.contiguous_revision(origin) >= to && peer.pulls.is_empty(),
             _ => false,

@@ -18,7 +18,7 @@ pub struct AmbiguousAddress;
 ///
 /// # Errors
 /// The text after the last `@` might not be the intended host.
-pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
+pub fn normalize_registry_address(typed: &str) -> Result<String, AmbiguousAddress> {
     let one = |typed: &str| match url_path_and_query(typed).contains('@') {
         true => Err(AmbiguousAddress),
         false => Ok(without_credentials(typed.trim())),
@@ -62,16 +62,16 @@ mod tests {
     #[test]
     fn credentials_are_not_stored() {
         assert_eq!(
-            address_to_store("http://ann:secret@host:1/n"),
+            normalize_registry_address("http://ann:secret@host:1/n"),
             Ok("http://host:1/n".to_owned())
         );
-        assert_eq!(address_to_store("ann:a,b@host"), Ok("host".to_owned()));
+        assert_eq!(normalize_registry_address("ann:a,b@host"), Ok("host".to_owned()));
         assert_eq!(
-            address_to_store("a:1, http://b:2,"),
+            normalize_registry_address("a:1, http://b:2,"),
             Ok("a:1,http://b:2".to_owned())
         );
-        assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
-        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(AmbiguousAddress));
+        assert_eq!(normalize_registry_address("host:1"), Ok("host:1".to_owned()));
+        assert_eq!(normalize_registry_address("http://ann:sec/ret@host"), Err(AmbiguousAddress));
     }
 
     #[test]

@@ -73,7 +73,7 @@ pub(super) enum WriteAttempt {
 
 /// Merge state of an instance that exists in both registries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct InstanceMerge {
+pub(super) struct InstanceMergeState {
     /// The merge base: the last value of each field that was equal in both registries. `None` until the first
     /// comparison.
     pub(super) base: Option<Arc<Instance>>,
@@ -90,7 +90,7 @@ pub(super) struct InstanceMerge {
     pub(super) is_edited: bool,
 }
 
-impl InstanceMerge {
+impl InstanceMergeState {
     /// Creates the state for an instance that is new in the remote registry. Any listed value that differs
     /// from the registration counts as a remote edit. `earlier` contains the values that this cluster
     /// previously wrote for the address.
@@ -98,16 +98,16 @@ impl InstanceMerge {
         registered: &Arc<Instance>,
         earlier: Vec<Arc<Instance>>,
         is_edited: bool,
-    ) -> InstanceMerge {
-        InstanceMerge {
+    ) -> InstanceMergeState {
+        InstanceMergeState {
             base: Some(Arc::clone(registered)),
             earlier,
             is_edited,
-            ..InstanceMerge::default()
+            ..InstanceMergeState::default()
         }
     }
 
-    /// Whether both registries have set one field to different values, so that [`InstanceMerge::merge`]
+    /// Whether both registries have set one field to different values, so that [`InstanceMergeState::merge`]
     /// discards one of them.
     pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
         let Some(base) = &self.base else { return false };
@@ -212,7 +212,7 @@ impl InstanceMerge {
     }
 
     /// Whether a recent write is expected to appear in the next remote instance list.
-    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+    pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_RETRY_MS
     }
 }
@@ -262,7 +262,7 @@ mod tests {
 
     /// Runs one comparison. Returns the merged instance and whether it is written.
     fn run_comparison(
-        link: &mut InstanceMerge,
+        link: &mut InstanceMergeState,
         now_ms: u64,
         here: &Arc<Instance>,
         there: &Arc<Instance>,
@@ -272,8 +272,8 @@ mod tests {
         (merged, attempt)
     }
 
-    fn synced_state() -> InstanceMerge {
-        InstanceMerge::new(&test_instance(1.0, true), Vec::new(), false)
+    fn synced_state() -> InstanceMergeState {
+        InstanceMergeState::new(&test_instance(1.0, true), Vec::new(), false)
     }
 
     #[test]

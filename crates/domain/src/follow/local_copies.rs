@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::instance_merge::InstanceMerge;
+use super::instance_merge::InstanceMergeState;
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget};
-use super::remote_copies::{Address, ClassifiedInstances, RemoteCopies, address};
+use super::remote_copies::{Address, InstancesByRegistrant, RemoteInstanceMirrors, address};
 use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
 
@@ -17,21 +17,21 @@ const DISABLED_RETENTION_MS: u64 = 60_000;
 
 /// Sync state of the local mirrors of remote instances, in addition to the data in the registry.
 #[derive(Clone, Debug, Default)]
-pub(super) struct LocalCopies {
+pub(super) struct LocalInstanceMirrors {
     /// Instances with a local change that is in flight to the remote registry.
-    edited: BTreeMap<Endpoint, InstanceMerge>,
+    edited: BTreeMap<Endpoint, InstanceMergeState>,
     /// Mirrors of disabled instances that disappeared remotely, with the time of disappearance in
     /// milliseconds. If the application starts locally, the mirror keeps its instance disabled
     /// (`naming::service`) until the remote registry shows whether an operator intended that.
     held: BTreeMap<Endpoint, u64>,
 }
 
-impl LocalCopies {
-    pub(super) fn compare(
+impl LocalInstanceMirrors {
+    pub(super) fn plan_sync(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
-        sorted: &ClassifiedInstances<'_>,
-        created: &RemoteCopies,
+        sorted: &InstancesByRegistrant<'_>,
+        created: &RemoteInstanceMirrors,
         plan: &mut SyncPlan,
     ) {
         let here = sides.local;
@@ -49,8 +49,8 @@ impl LocalCopies {
             let link = edited.remove(endpoint);
             if !sides.rules.is_read_only && (link.is_some() || here.overrides.contains_key(endpoint)) {
                 let mut link = link.unwrap_or_default();
-                let may_end = created.edit_may_expire(sides.now_ms, endpoint);
-                propagate_edits(sides, endpoint, listed, &mut link, may_end, plan);
+                let may_end = created.remote_override_may_expire(sides.now_ms, endpoint);
+                propagate_operator_overrides(sides, endpoint, listed, &mut link, may_end, plan);
                 if !link.unconfirmed_writes().is_empty() || link.is_edited {
                     self.edited.insert(endpoint.clone(), link);
                 }
@@ -66,7 +66,7 @@ impl LocalCopies {
             let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
             let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
             // Operator changes are applied before the local mirrors of remote instances are removed.
-            if can_hold && !created.is_listed(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
+            if can_hold && !created.is_listed_remotely(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
                 plan.copies.push((endpoint.clone(), None));
@@ -89,19 +89,19 @@ impl LocalCopies {
         !(self.edited.is_empty() && self.held.is_empty())
     }
 
-    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
-        self.edited.values().any(|link| link.awaits_confirmation(now_ms))
+    pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
+        self.edited.values().any(|link| link.has_recent_unconfirmed_write(now_ms))
     }
 }
 
 /// Merges local operator overrides with the remotely listed instance. The merge base is the stored local
 /// mirror of the instance, which reflects the previous list. While the remote edit may expire by itself
 /// (`may_end`), the local value wins unless the instance goes offline. The edit is reapplied afterwards.
-fn propagate_edits(
+fn propagate_operator_overrides(
     sides: ServiceSyncSnapshot<'_>,
     endpoint: &Endpoint,
     listed: &Registered,
-    link: &mut InstanceMerge,
+    link: &mut InstanceMergeState,
     may_end: bool,
     plan: &mut SyncPlan,
 ) {
@@ -119,7 +119,7 @@ fn propagate_edits(
         healthy: listed.healthy,
     };
     link.is_edited = may_end;
-    plan.add_local_patches(
+    plan.add_local_overrides(
         endpoint,
         &sides.local.with_overrides(endpoint, there),
         &wanted.instance,

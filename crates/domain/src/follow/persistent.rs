@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::instance_merge::{InstanceMerge, WriteAttempt};
+use super::instance_merge::{InstanceMergeState, WriteAttempt};
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
 use super::{
-    BaseMd5s, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
+    LastSyncedMd5Pair, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
     compare_read_only, is_conflict,
 };
 use crate::model::Endpoint;
@@ -18,7 +18,7 @@ const STALE_LISTING_MS: u64 = 5_000;
 
 #[derive(Clone, Debug, Default)]
 struct PersistentInstanceSync {
-    merge_state: InstanceMerge,
+    merge_state: InstanceMergeState,
     /// The replicated sync state of the instance. It is stored only after both registries were *observed*
     /// to be equal.
     record: Option<SyncRecord>,
@@ -35,7 +35,7 @@ struct PersistentInstanceSync {
 pub(super) struct PersistentSyncStates(BTreeMap<Endpoint, PersistentInstanceSync>);
 
 impl PersistentSyncStates {
-    pub(super) fn compare(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
+    pub(super) fn plan_sync(&mut self, sides: ServiceSyncSnapshot<'_>, plan: &mut SyncPlan) {
         let (theirs, ours) = (&sides.remote.persistent, &sides.local.persistent);
         let all = theirs.keys().chain(ours.keys()).chain(self.0.keys());
         for endpoint in all.cloned().collect::<BTreeSet<_>>() {
@@ -51,7 +51,7 @@ impl PersistentSyncStates {
                     plan.records
                         .push((WriteTarget::Persistent, endpoint.clone(), None))
                 }
-                (None, None) if pair.merge_state.awaits_confirmation(sides.now_ms) => {}
+                (None, None) if pair.merge_state.has_recent_unconfirmed_write(sides.now_ms) => {}
                 (None, None) => drop(self.0.remove(&endpoint)),
             }
             if self.0.get(&endpoint).is_some_and(|pair| pair.has_conflict) {
@@ -90,9 +90,9 @@ impl PersistentSyncStates {
         })
     }
 
-    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+    pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         let mut pairs = self.0.values();
-        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.merge_state.awaits_confirmation(now_ms))
+        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.merge_state.has_recent_unconfirmed_write(now_ms))
     }
 
     pub(super) fn is_empty(&self) -> bool {
@@ -108,7 +108,7 @@ impl PersistentInstanceSync {
         there: Option<&Registered>,
         here: Option<&Registered>,
     ) -> SyncStep {
-        let known = self.record.and_then(SyncRecord::base_md5s);
+        let known = self.record.and_then(SyncRecord::last_synced_md5s);
         let [theirs, ours] = [there, here].map(|side| side.map(|side| md5(&side.instance)));
         match sides.rules.is_read_only {
             true => compare_read_only(theirs, ours, known),
@@ -126,7 +126,7 @@ impl PersistentInstanceSync {
         let (theirs, ours, known) = (
             there.map(md5),
             here.map(md5),
-            self.record.and_then(SyncRecord::base_md5s),
+            self.record.and_then(SyncRecord::last_synced_md5s),
         );
         let step = compare(theirs, ours, known, sides.rules.conflict_winner);
         self.has_conflict |= !sides.rules.is_read_only && is_conflict(step, theirs, ours, known);
@@ -146,7 +146,7 @@ impl PersistentInstanceSync {
             return;
         }
         self.detect_conflict(sides, Some(&there.instance), None);
-        self.merge_state = InstanceMerge::new(&there.instance, Vec::new(), false);
+        self.merge_state = InstanceMergeState::new(&there.instance, Vec::new(), false);
         self.register_locally(sides, endpoint, there.clone(), plan);
     }
 
@@ -230,9 +230,9 @@ impl PersistentInstanceSync {
             let instance = Arc::clone(&instance);
             self.register_locally(sides, endpoint, Registered { instance, healthy }, plan);
         }
-        let agreed = BaseMd5s::with_same_md5(md5(&shown));
+        let agreed = LastSyncedMd5Pair::with_same_md5(md5(&shown));
         if shown == there.instance
-            && (self.has_conflict || self.record.and_then(SyncRecord::base_md5s) != Some(agreed))
+            && (self.has_conflict || self.record.and_then(SyncRecord::last_synced_md5s) != Some(agreed))
         {
             let note = SyncRecord::for_current_task(agreed, self.has_conflict.then_some(agreed.local));
             plan.records
@@ -254,7 +254,7 @@ impl PersistentInstanceSync {
         );
         let is_edited = self.merge_state.is_edited || sides.local.overrides.contains_key(endpoint);
         if attempt == WriteAttempt::Retry || (rules.keeps_edits && is_edited) {
-            plan.add_remote_edit(rules, WriteTarget::Persistent, endpoint, &wanted);
+            plan.add_remote_override(rules, WriteTarget::Persistent, endpoint, &wanted);
         }
     }
 
@@ -266,7 +266,7 @@ impl PersistentInstanceSync {
         what: Registered,
         plan: &mut SyncPlan,
     ) {
-        plan.add_local_patches(
+        plan.add_local_overrides(
             endpoint,
             &sides.local.with_overrides(endpoint, &what.instance),
             &what.instance,

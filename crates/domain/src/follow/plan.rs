@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::instance_merge::diff_as_patches;
-use super::{BaseMd5s, Registered, RemovalEffect, Side, SyncRecord};
+use super::{LastSyncedMd5Pair, Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
 
@@ -144,7 +144,7 @@ pub struct SyncPlan {
 
 impl SyncPlan {
     /// Whether the plan contains no sync actions.
-    pub fn is_idle(&self) -> bool {
+    pub fn has_no_actions(&self) -> bool {
         let (skip_reason, applications) = (self.skip_reason, self.applications);
         *self
             == SyncPlan {
@@ -171,7 +171,7 @@ impl SyncPlan {
 
     /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
     /// metadata, which would override that of later registrations.
-    pub(super) fn add_remote_edit(
+    pub(super) fn add_remote_override(
         &mut self,
         rules: SyncRules,
         target: WriteTarget,
@@ -186,7 +186,7 @@ impl SyncPlan {
     }
 
     /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
-    pub(super) fn add_local_patches(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
+    pub(super) fn add_local_overrides(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
         if shown != wanted {
             let patches = diff_as_patches(shown, wanted).into_iter();
             self.patches
@@ -212,8 +212,8 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
 }
 
 /// Returns the sync state record for an instance that is identical in both registries.
-pub(super) fn in_sync_record(instance: &Instance) -> SyncRecord {
-    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5(instance)), None)
+pub(super) fn last_synced_record(instance: &Instance) -> SyncRecord {
+    SyncRecord::for_current_task(LastSyncedMd5Pair::with_same_md5(md5(instance)), None)
 }
 
 /// Reconstructs an instance's merge base from its last-synced MD5s after a leader change. The registry that

@@ -10,10 +10,10 @@
 use std::collections::{BTreeMap, HashSet};
 use std::sync::Arc;
 
-use super::instance_merge::{InstanceMerge, WriteAttempt};
+use super::instance_merge::{InstanceMergeState, WriteAttempt};
 use super::plan::{
     InstanceOrigin, RemoteInstance, ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget,
-    in_sync_record, merge_base_from_record,
+    last_synced_record, merge_base_from_record,
 };
 use super::{Registered, SyncRecord};
 use crate::model::Endpoint;
@@ -36,7 +36,7 @@ pub(super) fn address(endpoint: &Endpoint) -> Address<'_> {
 
 /// The instances listed by the remote registry, grouped by who registered them.
 #[derive(Default)]
-pub(super) struct ClassifiedInstances<'a> {
+pub(super) struct InstancesByRegistrant<'a> {
     pub(super) applications: BTreeMap<&'a Endpoint, &'a Registered>,
     /// The addresses of the instances that applications registered.
     pub(super) addresses: HashSet<Address<'a>>,
@@ -44,8 +44,8 @@ pub(super) struct ClassifiedInstances<'a> {
 }
 
 #[derive(Clone, Debug, Default)]
-struct RemoteCopy {
-    merge_state: InstanceMerge,
+struct MirroredInstance {
+    merge_state: InstanceMergeState,
     /// The replicated sync state of the instance. An instance is never copied to the remote registry
     /// without a record, because the next leader must know all copied instances.
     record: Option<SyncRecord>,
@@ -62,7 +62,7 @@ struct RemoteCopy {
 /// The instances of one service that are mirrored to the remote registry, including recently deregistered
 /// ones.
 #[derive(Clone, Debug, Default)]
-pub(super) struct RemoteCopies(BTreeMap<Endpoint, RemoteCopy>);
+pub(super) struct RemoteInstanceMirrors(BTreeMap<Endpoint, MirroredInstance>);
 
 /// Metadata keys with which an application overrides its heartbeat interval and timeouts.
 pub const HEARTBEAT_METADATA_KEYS: [&str; 3] = [
@@ -90,13 +90,13 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
     })
 }
 
-impl RemoteCopies {
-    pub(super) fn classify<'a>(&self, sides: ServiceSyncSnapshot<'a>) -> ClassifiedInstances<'a> {
-        let mut sorted = ClassifiedInstances::default();
+impl RemoteInstanceMirrors {
+    pub(super) fn group_by_registrant<'a>(&self, sides: ServiceSyncSnapshot<'a>) -> InstancesByRegistrant<'a> {
+        let mut sorted = InstancesByRegistrant::default();
         for listed in &sides.remote.ephemeral {
             let (endpoint, registered) = (&listed.endpoint, &listed.registered);
             let known = self.0.get(endpoint);
-            let has_just_ended = |copy: &RemoteCopy| {
+            let has_just_ended = |copy: &MirroredInstance| {
                 copy.deregistered_ms
                     .is_some_and(|ms| sides.now_ms < ms + STALE_LISTING_MS)
             };
@@ -106,7 +106,7 @@ impl RemoteCopies {
                 InstanceOrigin::ByThisCluster if known.is_some_and(has_just_ended) => continue,
                 InstanceOrigin::ByThisCluster => false,
                 InstanceOrigin::ByApplication => {
-                    known.is_some_and(|copy| copy.has_lost_marker(sides, listed))
+                    known.is_some_and(|copy| copy.was_metadata_overwritten(sides, listed))
                 }
             };
             // An application that was killed remotely stays listed as unhealthy for a while, even if it now runs
@@ -123,23 +123,23 @@ impl RemoteCopies {
         sorted
     }
 
-    pub(super) fn compare(
+    pub(super) fn plan_sync(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
-        sorted: &ClassifiedInstances<'_>,
+        sorted: &InstancesByRegistrant<'_>,
         plan: &mut SyncPlan,
     ) {
         let is_wanted = |endpoint: &Endpoint| !sorted.addresses.contains(&address(endpoint));
         // Deregister first, because a deregistration ignores the cluster name.
         self.0.retain(|endpoint, copy| {
             (sides.local.clients.contains_key(endpoint) && is_wanted(endpoint))
-                || copy.remove_copy(sides, sorted, endpoint, plan)
+                || copy.remove_from_remote(sides, sorted, endpoint, plan)
         });
         for (endpoint, registered) in &sides.local.clients {
             if is_wanted(endpoint) {
                 let listed = sorted.copies.get(endpoint).copied();
                 let copy = self.0.entry(endpoint.clone()).or_default();
-                copy.sync_copy(sides, endpoint, registered, listed, plan);
+                copy.sync_with_remote(sides, endpoint, registered, listed, plan);
             }
         }
     }
@@ -160,14 +160,14 @@ impl RemoteCopies {
 
     /// Whether the mirrored instance has appeared in a remote list, so that operator edits at its address are
     /// known.
-    pub(super) fn is_listed(&self, endpoint: &Endpoint) -> bool {
+    pub(super) fn is_listed_remotely(&self, endpoint: &Endpoint) -> bool {
         let copy = self.0.get(endpoint);
         copy.is_some_and(|copy| copy.is_active() && copy.listed.is_some())
     }
 
     /// Whether the operator edit of an application's remote instance may expire now, because a mirrored
     /// instance at the same address was deregistered.
-    pub(super) fn edit_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
+    pub(super) fn remote_override_may_expire(&self, now_ms: u64, endpoint: &Endpoint) -> bool {
         let ended_ms = self
             .0
             .get(endpoint)
@@ -181,10 +181,10 @@ impl RemoteCopies {
         copies.any(|copy| !copy.is_active() || !copy.merge_state.unconfirmed_writes().is_empty())
     }
 
-    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+    pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         self.0.values().any(|copy| match copy.deregistered_ms {
             Some(ended_ms) => now_ms < ended_ms + STALE_LISTING_MS,
-            None => copy.merge_state.awaits_confirmation(now_ms),
+            None => copy.merge_state.has_recent_unconfirmed_write(now_ms),
         })
     }
 
@@ -193,14 +193,14 @@ impl RemoteCopies {
     }
 }
 
-impl RemoteCopy {
+impl MirroredInstance {
     fn is_active(&self) -> bool {
         self.record.is_some() && self.deregistered_ms.is_none()
     }
 
     /// Whether the metadata of the mirrored instance was replaced, which Nacos 1 and r-nacos allow. An
     /// application that registered in its place would have the same metadata as it has locally.
-    fn has_lost_marker(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
+    fn was_metadata_overwritten(&self, sides: ServiceSyncSnapshot<'_>, listed: &RemoteInstance) -> bool {
         let theirs = without_heartbeat_settings(&listed.registered.instance);
         let differs =
             |known: &Registered| without_heartbeat_settings(&known.instance).metadata != theirs.metadata;
@@ -224,11 +224,11 @@ impl RemoteCopy {
             .into_iter()
             .chain(self.merge_state.unconfirmed_writes().last().cloned());
         let plain = without_heartbeat_settings(&registered.instance);
-        self.merge_state = InstanceMerge::new(&plain, earlier.collect(), self.merge_state.is_edited);
+        self.merge_state = InstanceMergeState::new(&plain, earlier.collect(), self.merge_state.is_edited);
     }
 
     /// Registers the mirrored instance in the remote registry and propagates changes in both directions.
-    fn sync_copy(
+    fn sync_with_remote(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
@@ -246,7 +246,7 @@ impl RemoteCopy {
             let base = there
                 .as_ref()
                 .map(|there| merge_base_from_record(note, &here, there));
-            self.merge_state = InstanceMerge::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
+            self.merge_state = InstanceMergeState::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
         }
         let wanted = Registered {
             instance: match &there {
@@ -255,12 +255,12 @@ impl RemoteCopy {
             },
             healthy: registered.healthy,
         };
-        plan.add_local_patches(endpoint, &here, &wanted.instance);
+        plan.add_local_overrides(endpoint, &here, &wanted.instance);
         if self.record.is_none()
-            || (there.as_ref() == Some(&here) && self.record != Some(in_sync_record(&here)))
+            || (there.as_ref() == Some(&here) && self.record != Some(last_synced_record(&here)))
         {
             plan.records
-                .push((WriteTarget::Copy, endpoint.clone(), Some(in_sync_record(&here))));
+                .push((WriteTarget::Copy, endpoint.clone(), Some(last_synced_record(&here))));
         }
         // The mirrored instance can have heartbeat settings if an operator edit preserved them, or if rnacos
         // 0.3 registered it.
@@ -279,9 +279,9 @@ impl RemoteCopy {
         if attempt.is_some() || health.is_some_and(|before| before != wanted.healthy) {
             plan.add_remote_write(WriteOperation::Register, WriteTarget::Copy, endpoint, &wanted);
         }
-        if self.needs_remote_edit(sides, endpoint, &here, there.is_some(), attempt) {
+        if self.needs_remote_override(sides, endpoint, &here, there.is_some(), attempt) {
             self.merge_state.is_edited = true;
-            plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &wanted);
+            plan.add_remote_override(sides.rules, WriteTarget::Copy, endpoint, &wanted);
         }
         // Create the remote override before removing the sync marker from it. Otherwise Nacos would create an
         // override that enables the instance.
@@ -291,8 +291,8 @@ impl RemoteCopy {
         self.listed = there.or(self.listed.take());
     }
 
-    /// Whether the remote instance must also be edited. `is_listed` says whether the remote registry lists it.
-    fn needs_remote_edit(
+    /// Whether the remote instance must also be edited. `is_listed_remotely` says whether the remote registry lists it.
+    fn needs_remote_override(
         &self,
         sides: ServiceSyncSnapshot<'_>,
         endpoint: &Endpoint,
@@ -321,10 +321,10 @@ impl RemoteCopy {
 
     /// Removes the mirrored instance from the remote registry. Returns whether the instance must still be
     /// tracked.
-    fn remove_copy(
+    fn remove_from_remote(
         &mut self,
         sides: ServiceSyncSnapshot<'_>,
-        sorted: &ClassifiedInstances<'_>,
+        sorted: &InstancesByRegistrant<'_>,
         endpoint: &Endpoint,
         plan: &mut SyncPlan,
     ) -> bool {
@@ -357,7 +357,7 @@ impl RemoteCopy {
             // the disabled state from the application's shutdown.
             Arc::make_mut(&mut last.instance).enabled = true;
             last.instance = sides.local.with_overrides(endpoint, &last.instance);
-            plan.add_remote_edit(sides.rules, WriteTarget::Copy, endpoint, &last);
+            plan.add_remote_override(sides.rules, WriteTarget::Copy, endpoint, &last);
             self.merge_state
                 .plan_remote_write(sides.now_ms, &last.instance, None);
         }

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::local_copies::LocalCopies;
+use super::local_copies::LocalInstanceMirrors;
 use super::persistent::PersistentSyncStates;
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteTarget};
-use super::remote_copies::RemoteCopies;
+use super::remote_copies::RemoteInstanceMirrors;
 use super::{Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::Endpoint;
 
@@ -16,8 +16,8 @@ const MIXED_INSTANCE_TYPES_REASON: &str =
 /// The sync state of one service. Only its sync state records survive a leader change.
 #[derive(Clone, Debug, Default)]
 pub struct ServiceSyncState {
-    remote: RemoteCopies,
-    local: LocalCopies,
+    remote: RemoteInstanceMirrors,
+    local: LocalInstanceMirrors,
     persistent: PersistentSyncStates,
     /// ID of the remote registry session in which the service was last read.
     session_id: Option<u64>,
@@ -31,7 +31,7 @@ pub struct ServiceSyncState {
 impl ServiceSyncState {
     /// Compares both registries. The returned plan is assumed to be attempted; actions that have no visible
     /// effect are planned again after a delay.
-    pub fn compare(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
+    pub fn plan_sync(&mut self, sides: ServiceSyncSnapshot<'_>) -> SyncPlan {
         let (there, here) = (sides.remote, sides.local);
         let mut plan = SyncPlan::default();
         let is_mixed = (!there.ephemeral.is_empty() && !here.persistent.is_empty())
@@ -40,14 +40,14 @@ impl ServiceSyncState {
             plan.skip_reason = Some(MIXED_INSTANCE_TYPES_REASON);
             return plan;
         }
-        let sorted = self.remote.classify(sides);
+        let sorted = self.remote.group_by_registrant(sides);
         plan.applications = sorted.applications.len();
         if !sides.rules.is_read_only {
-            self.remote.compare(sides, &sorted, &mut plan);
+            self.remote.plan_sync(sides, &sorted, &mut plan);
         }
-        self.local.compare(sides, &sorted, &self.remote, &mut plan);
+        self.local.plan_sync(sides, &sorted, &self.remote, &mut plan);
         if there.ephemeral.is_empty() && here.clients.is_empty() {
-            self.persistent.compare(sides, &mut plan);
+            self.persistent.plan_sync(sides, &mut plan);
         }
         self.mark_observed_removals(there.session_id, &mut plan);
         self.is_removing = !(plan.stale_copies.is_empty() && plan.removed.is_empty());
@@ -93,13 +93,13 @@ impl ServiceSyncState {
     }
 
     /// Returns the instances that were copied to the remote registry and need heartbeats.
-    pub fn remote_copies(&self) -> impl Iterator<Item = &Endpoint> {
+    pub fn mirrored_endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         self.remote.active_endpoints()
     }
 
     /// Returns the settings of an instance that was copied to the remote registry: `None` if it was removed,
     /// `Some(None)` if it has not been compared yet.
-    pub fn remote_copy(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
+    pub fn mirrored_instance(&self, endpoint: &Endpoint) -> Option<Option<&Registered>> {
         self.remote.registered_settings(endpoint)
     }
 
@@ -112,10 +112,10 @@ impl ServiceSyncState {
     }
 
     /// Whether the remote service must also be read again, because a write is about to become visible.
-    pub fn awaits_confirmation(&self, now_ms: u64) -> bool {
-        self.remote.awaits_confirmation(now_ms)
-            || self.local.awaits_confirmation(now_ms)
-            || self.persistent.awaits_confirmation(now_ms)
+    pub fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
+        self.remote.has_recent_unconfirmed_write(now_ms)
+            || self.local.has_recent_unconfirmed_write(now_ms)
+            || self.persistent.has_recent_unconfirmed_write(now_ms)
     }
 
     /// Whether this state can be dropped without loss, provided that the service has no instances.

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{BaseMd5s, SyncKey};
+use super::{LastSyncedMd5Pair, SyncKey};
 use crate::model::{ConfigKey, Md5, without_credentials};
 
 /// Identifies the registry of a sync state record by a hash of its address. The hash is persisted, so it must
@@ -49,22 +49,22 @@ impl std::fmt::Display for RegistryId {
 
 /// The last-synced state of one config, persistent instance or namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct SyncBaseEntry {
+pub struct LastSyncedEntry {
     /// The config, instance or namespace.
     pub key: SyncKey,
     /// The local and remote MD5s at the last sync.
-    pub md5s: BaseMd5s,
+    pub md5s: LastSyncedMd5Pair,
     /// The remote registry.
     pub registry: RegistryId,
 }
 
-impl BaseMd5s {
+impl LastSyncedMd5Pair {
     /// The last-synced state of a namespace, which records only that it existed in both registries.
-    pub const NAMESPACE_EXISTS: BaseMd5s = BaseMd5s::with_same_md5(Md5([0; 16]));
+    pub const NAMESPACE_EXISTS: LastSyncedMd5Pair = LastSyncedMd5Pair::with_same_md5(Md5([0; 16]));
 
     /// Creates a last-synced state with the same MD5 in both registries.
-    pub const fn with_same_md5(md5: Md5) -> BaseMd5s {
-        BaseMd5s {
+    pub const fn with_same_md5(md5: Md5) -> LastSyncedMd5Pair {
+        LastSyncedMd5Pair {
             remote: md5,
             local: md5,
         }
@@ -78,7 +78,7 @@ impl BaseMd5s {
 /// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
 /// fails that test, so its missing configs are not mistaken for deletions.
 pub fn matching_registries(
-    base: &[SyncBaseEntry],
+    base: &[LastSyncedEntry],
     addresses: &[RegistryId],
     md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
 ) -> Vec<RegistryId> {
@@ -119,9 +119,9 @@ mod tests {
             RegistryId::from_address("node"),
         );
         let md5 = Md5::of(b"content");
-        let base = ["a", "b", "c"].map(|data_id| SyncBaseEntry {
+        let base = ["a", "b", "c"].map(|data_id| LastSyncedEntry {
             key: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
-            md5s: BaseMd5s::with_same_md5(md5),
+            md5s: LastSyncedMd5Pair::with_same_md5(md5),
             registry: database,
         });
         let matching = |address, present: &[&str]| {

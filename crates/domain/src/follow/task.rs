@@ -1,6 +1,6 @@
 //! The replicated state of a sync with a remote registry, which lets any node resume the sync.
 
-use super::{BaseMd5s, Registered, RegistryId, Side, SyncStep, compare, compare_read_only};
+use super::{LastSyncedMd5Pair, Registered, RegistryId, Side, SyncStep, compare, compare_read_only};
 use crate::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey, without_credentials};
 
 /// Maximum length in bytes of each option of a registry sync task, and of its progress report.
@@ -10,7 +10,7 @@ pub const SYNC_STRING_BYTES_MAX: usize = 64 << 10;
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct SyncTask {
     /// The address of the registry. Since feature level 4, it may be a comma-separated list of node
-    /// addresses. rnacos 0.3 stored it with credentials, so display [`SyncTask::public_url`] instead.
+    /// addresses. rnacos 0.3 stored it with credentials, so display [`SyncTask::redacted_url`] instead.
     pub url: Box<str>,
     /// Username for the remote registry; empty for none.
     pub user: Box<str>,
@@ -43,7 +43,7 @@ impl SyncTask {
 
     /// Whether this last-synced state belongs to the remote registry and the namespaces that are being
     /// synced.
-    pub fn uses_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
+    pub fn owns_sync_record(&self, about: &SyncKey, note: SyncRecord) -> bool {
         let registry = note.registry();
         registry == RegistryId::CURRENT_SYNC_TASK
             || (self.bases.contains(&registry) && self.includes_namespace(&about.namespace_id()))
@@ -57,7 +57,7 @@ impl SyncTask {
     }
 
     /// The address as entered, without secrets.
-    pub fn public_url(&self) -> String {
+    pub fn redacted_url(&self) -> String {
         without_credentials(&self.url)
     }
 
@@ -75,12 +75,12 @@ impl SyncTask {
     }
 
     /// Whether the registry sync task requires feature level 4, which rnacos 0.3 does not support.
-    pub fn uses_sync_options(&self) -> bool {
+    pub fn requires_feature_level_4(&self) -> bool {
         self.decrypts || self.url.contains(',')
     }
 
     /// Whether the configs and persistent instances of a namespace can be changed only in the remote registry.
-    pub fn is_remote_owned(&self, namespace: &NamespaceId) -> bool {
+    pub fn is_namespace_read_only(&self, namespace: &NamespaceId) -> bool {
         self.is_read_only && self.includes_namespace(namespace)
     }
 
@@ -89,7 +89,7 @@ impl SyncTask {
         &self,
         theirs: Option<Md5>,
         ours: Option<Md5>,
-        agreed: Option<BaseMd5s>,
+        agreed: Option<LastSyncedMd5Pair>,
     ) -> SyncStep {
         match self.is_read_only {
             true => compare_read_only(theirs, ours, agreed),
@@ -114,7 +114,7 @@ impl std::fmt::Debug for SyncTask {
     /// Omits the password.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("Task")
-            .field("url", &self.public_url())
+            .field("url", &self.redacted_url())
             .field("user", &self.user)
             .field("phase", &self.phase)
             .finish_non_exhaustive()
@@ -180,7 +180,7 @@ pub enum SyncRecord {
     /// The state when both registries were last in sync.
     InSync {
         /// The local and remote MD5s at the last sync.
-        md5s: BaseMd5s,
+        md5s: LastSyncedMd5Pair,
         /// MD5 of the content that lost a conflict, kept until an operator has reviewed it.
         loser_md5: Option<Md5>,
         /// The remote registry. Any registry other than that of the current task requires feature level 5.
@@ -192,7 +192,7 @@ pub enum SyncRecord {
 
 impl SyncRecord {
     /// Creates the last-synced state of an object for the remote registry that is currently being synced.
-    pub fn for_current_task(md5s: BaseMd5s, loser_md5: Option<Md5>) -> SyncRecord {
+    pub fn for_current_task(md5s: LastSyncedMd5Pair, loser_md5: Option<Md5>) -> SyncRecord {
         let registry = RegistryId::CURRENT_SYNC_TASK;
         SyncRecord::InSync {
             md5s,
@@ -202,7 +202,7 @@ impl SyncRecord {
     }
 
     /// Creates the last-synced state of an object for a remote registry that is not currently being synced.
-    pub fn from_sync_base(md5s: BaseMd5s, registry: RegistryId) -> SyncRecord {
+    pub fn from_last_synced_entry(md5s: LastSyncedMd5Pair, registry: RegistryId) -> SyncRecord {
         SyncRecord::InSync {
             md5s,
             loser_md5: None,
@@ -212,7 +212,7 @@ impl SyncRecord {
 
     /// The local and remote MD5s; `None` for the record of an instance that was copied to the remote
     /// registry.
-    pub fn base_md5s(self) -> Option<BaseMd5s> {
+    pub fn last_synced_md5s(self) -> Option<LastSyncedMd5Pair> {
         match self {
             SyncRecord::InSync { md5s, .. } => Some(md5s),
             SyncRecord::RemoteCopy => None,
@@ -268,13 +268,13 @@ pub enum SyncEdit {
 
 impl SyncEdit {
     /// Whether the change requires feature level 4, which rnacos 0.3 does not support.
-    pub fn uses_sync_options(&self) -> bool {
-        matches!(self, SyncEdit::Begin(task) if task.uses_sync_options())
+    pub fn requires_feature_level_4(&self) -> bool {
+        matches!(self, SyncEdit::Begin(task) if task.requires_feature_level_4())
     }
 
     /// Whether the change uses last-synced state shared with imports and exports, which rnacos 0.4 does not
     /// support.
-    pub fn uses_sync_base(&self) -> bool {
+    pub fn requires_feature_level_5(&self) -> bool {
         let is_base = |(about, note): &(SyncKey, Option<SyncRecord>)| {
             matches!(about, SyncKey::Namespace(_))
                 || note.is_some_and(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)

@@ -13,7 +13,7 @@ fn conflict_record_survives_config_change() {
     let md5 = |byte| Md5([byte; 16]);
     let note = |both, loser_md5| SyncRecord::InSync {
         registry: super::RegistryId::CURRENT_SYNC_TASK,
-        md5s: BaseMd5s {
+        md5s: LastSyncedMd5Pair {
             remote: md5(both),
             local: md5(both),
         },
@@ -69,7 +69,7 @@ fn endpoint() -> Endpoint {
     Endpoint::new("10.0.0.1", 80, "")
 }
 
-fn registered(healthy: bool, metadata: &[(&str, &str)]) -> Registered {
+fn registered_instance(healthy: bool, metadata: &[(&str, &str)]) -> Registered {
     let instance = Arc::new(Instance {
         metadata: metadata.iter().copied().collect(),
         ..Instance::default()
@@ -90,7 +90,7 @@ fn remote_service(origin: InstanceOrigin, registered: Registered) -> RemoteServi
 }
 
 fn compute_plan(memory: &mut ServiceSyncState, remote: &RemoteService, local: &LocalInstances) -> SyncPlan {
-    memory.compare(ServiceSyncSnapshot {
+    memory.plan_sync(ServiceSyncSnapshot {
         now_ms: 1,
         remote,
         local,
@@ -104,7 +104,7 @@ fn compute_plan(memory: &mut ServiceSyncState, remote: &RemoteService, local: &L
 
 #[test]
 fn instances_synced_by_other_clusters_are_ignored() {
-    let there = remote_service(InstanceOrigin::ByOtherCluster, registered(true, &[]));
+    let there = remote_service(InstanceOrigin::ByOtherCluster, registered_instance(true, &[]));
     let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
@@ -115,7 +115,7 @@ fn instances_synced_by_other_clusters_are_ignored() {
 
 #[test]
 fn metadata_marker_alone_does_not_identify_mirrored_instance() {
-    let there = remote_service(InstanceOrigin::ByThisCluster, registered(true, &[]));
+    let there = remote_service(InstanceOrigin::ByThisCluster, registered_instance(true, &[]));
     let plan = compute_plan(
         &mut ServiceSyncState::default(),
         &there,
@@ -126,10 +126,10 @@ fn metadata_marker_alone_does_not_identify_mirrored_instance() {
 
 #[test]
 fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
-    let there = remote_service(InstanceOrigin::ByApplication, registered(false, &[]));
+    let there = remote_service(InstanceOrigin::ByApplication, registered_instance(false, &[]));
     let mut here = LocalInstances::default();
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
-    here.clients.insert(endpoint(), registered(true, &metadata));
+    here.clients.insert(endpoint(), registered_instance(true, &metadata));
     let writes = compute_plan(&mut ServiceSyncState::default(), &there, &here).writes;
     let writes: Vec<_> = writes
         .into_iter()
@@ -137,15 +137,15 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
         .collect();
     assert_eq!(
         writes,
-        [(WriteOperation::Register, registered(true, &metadata[1..]))]
+        [(WriteOperation::Register, registered_instance(true, &metadata[1..]))]
     );
 }
 
 #[test]
 fn persistent_instance_disabled_before_first_sync_stays_disabled() {
     let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
-    there.persistent.insert(endpoint(), registered(true, &[]));
-    here.persistent.insert(endpoint(), registered(true, &[]));
+    there.persistent.insert(endpoint(), registered_instance(true, &[]));
+    here.persistent.insert(endpoint(), registered_instance(true, &[]));
     here.overrides.entry(endpoint()).or_default().enabled = Some(false);
     let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
     let writes = plan
@@ -163,12 +163,12 @@ fn persistent_instance_disabled_before_first_sync_stays_disabled() {
 fn write_sent_late_does_not_undo_local_deletion() {
     let (mut remote, mut here) = (RemoteService::default(), LocalInstances::default());
     let mut state = ServiceSyncState::default();
-    here.persistent.insert(endpoint(), registered(true, &[]));
+    here.persistent.insert(endpoint(), registered_instance(true, &[]));
     assert_eq!(compute_plan(&mut state, &remote, &here).writes.len(), 1);
     here.persistent.clear();
     state.record_write_sent(60_000, &endpoint());
     let mut compare = |now_ms, remote: &RemoteService| {
-        state.compare(ServiceSyncSnapshot {
+        state.plan_sync(ServiceSyncSnapshot {
             now_ms,
             remote,
             local: &here,
@@ -177,7 +177,7 @@ fn write_sent_late_does_not_undo_local_deletion() {
     };
     // The first list after the write does not contain the instance yet.
     assert_eq!(compare(60_010, &remote).stored.len(), 0);
-    remote.persistent.insert(endpoint(), registered(true, &[]));
+    remote.persistent.insert(endpoint(), registered_instance(true, &[]));
     let plan = compare(61_000, &remote);
     assert_eq!((plan.stored.len(), plan.removed.len()), (0, 1));
 }
@@ -190,8 +190,8 @@ fn remote_health_change_of_persistent_instance_is_copied() {
         ServiceSyncState::default(),
     );
     let mut stored = |theirs, ours| {
-        there.persistent.insert(endpoint(), registered(theirs, &[]));
-        here.persistent.insert(endpoint(), registered(ours, &[]));
+        there.persistent.insert(endpoint(), registered_instance(theirs, &[]));
+        here.persistent.insert(endpoint(), registered_instance(ours, &[]));
         let stored = compute_plan(&mut memory, &there, &here).stored;
         stored.first().map(|(_, stored)| stored.healthy)
     };

@@ -21,7 +21,7 @@ pub enum Side {
 /// The last-synced state: the MD5s of both registries when they were last in sync. The two can differ,
 /// because a server may hash the content in another encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct BaseMd5s {
+pub struct LastSyncedMd5Pair {
     /// The MD5 listed by the remote registry.
     pub remote: Md5,
     /// The MD5 listed by this cluster.
@@ -34,7 +34,7 @@ pub enum SyncStep {
     /// Do nothing: neither registry has changed since the last sync.
     Nothing,
     /// Record that both registries are in sync.
-    MarkInSync(BaseMd5s),
+    MarkInSync(LastSyncedMd5Pair),
     /// Delete the sync state record: the entry is gone in both registries.
     DeleteRecord,
     /// Copy the entry to the given registry.
@@ -51,13 +51,13 @@ pub enum SyncStep {
 
 /// Compares both registries. An MD5 of `None` means that the entry does not exist on that side. `decides`
 /// wins if both have changed.
-pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<BaseMd5s>, decides: Side) -> SyncStep {
+pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<LastSyncedMd5Pair>, decides: Side) -> SyncStep {
     let has_changed_there = remote != agreed.map(|agreed| agreed.remote);
     let has_changed_here = local != agreed.map(|agreed| agreed.local);
     match (remote, local) {
         _ if !has_changed_there && !has_changed_here => SyncStep::Nothing,
         (None, None) => SyncStep::DeleteRecord,
-        (Some(remote), Some(local)) if remote == local => SyncStep::MarkInSync(BaseMd5s { remote, local }),
+        (Some(remote), Some(local)) if remote == local => SyncStep::MarkInSync(LastSyncedMd5Pair { remote, local }),
         (Some(_), Some(_)) => match (has_changed_there, has_changed_here) {
             (true, true) => SyncStep::ResolveConflict(decides),
             (true, false) => SyncStep::CopyTo(Side::Local),
@@ -74,7 +74,7 @@ pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<BaseMd5s>
 
 /// Whether a step discards a change: both registries changed the content, or one changed an entry that the
 /// other removed.
-pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> bool {
+pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<LastSyncedMd5Pair>) -> bool {
     match (step, agreed) {
         (SyncStep::ResolveConflict(_), _) => true,
         (SyncStep::CopyTo(Side::Local), Some(agreed)) => ours.is_none() && theirs != Some(agreed.remote),
@@ -85,7 +85,7 @@ pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agree
 
 /// Compares both registries when this cluster is a read-only mirror: the remote registry is never written to,
 /// and local changes are reverted. Entries that were never copied are not removed.
-pub fn compare_read_only(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<BaseMd5s>) -> SyncStep {
+pub fn compare_read_only(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<LastSyncedMd5Pair>) -> SyncStep {
     match compare(theirs, ours, agreed, Side::Remote) {
         SyncStep::CopyTo(Side::Remote) if theirs.is_some() => SyncStep::ResolveConflict(Side::Remote),
         SyncStep::CopyTo(Side::Remote) => SyncStep::LocalOnly,
@@ -102,9 +102,9 @@ mod tests {
     const MD5_B: Option<Md5> = Some(Md5([2; 16]));
     const MD5_C: Option<Md5> = Some(Md5([3; 16]));
 
-    fn base_md5s(remote: Option<Md5>, local: Option<Md5>) -> Option<BaseMd5s> {
+    fn last_synced_md5s(remote: Option<Md5>, local: Option<Md5>) -> Option<LastSyncedMd5Pair> {
         let (remote, local) = remote.zip(local)?;
-        Some(BaseMd5s { remote, local })
+        Some(LastSyncedMd5Pair { remote, local })
     }
 
     #[test]
@@ -113,19 +113,19 @@ mod tests {
         assert_eq!(of(MD5_A, None, None), SyncStep::CopyTo(Side::Local));
         assert_eq!(of(None, MD5_A, None), SyncStep::CopyTo(Side::Remote));
         assert_eq!(
-            of(MD5_B, MD5_A, base_md5s(MD5_A, MD5_A)),
+            of(MD5_B, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::CopyTo(Side::Local)
         );
         assert_eq!(
-            of(MD5_A, MD5_B, base_md5s(MD5_A, MD5_A)),
+            of(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::CopyTo(Side::Remote)
         );
         assert_eq!(
-            of(None, MD5_A, base_md5s(MD5_A, MD5_A)),
+            of(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::RemoveFrom(Side::Local)
         );
         assert_eq!(
-            of(MD5_A, None, base_md5s(MD5_A, MD5_A)),
+            of(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::RemoveFrom(Side::Remote)
         );
     }
@@ -133,19 +133,19 @@ mod tests {
     #[test]
     fn equal_content_is_marked_in_sync_once() {
         let of = |theirs, ours, known| compare(theirs, ours, known, Side::Remote);
-        let both = base_md5s(MD5_A, MD5_A).expect("both are there");
+        let both = last_synced_md5s(MD5_A, MD5_A).expect("both are there");
         assert_eq!(of(MD5_A, MD5_A, None), SyncStep::MarkInSync(both));
         assert_eq!(
-            of(MD5_A, MD5_A, base_md5s(MD5_B, MD5_B)),
+            of(MD5_A, MD5_A, last_synced_md5s(MD5_B, MD5_B)),
             SyncStep::MarkInSync(both)
         );
-        assert_eq!(of(MD5_A, MD5_A, base_md5s(MD5_A, MD5_A)), SyncStep::Nothing);
+        assert_eq!(of(MD5_A, MD5_A, last_synced_md5s(MD5_A, MD5_A)), SyncStep::Nothing);
         assert_eq!(of(None, None, None), SyncStep::Nothing);
-        assert_eq!(of(None, None, base_md5s(MD5_A, MD5_A)), SyncStep::DeleteRecord);
+        assert_eq!(of(None, None, last_synced_md5s(MD5_A, MD5_A)), SyncStep::DeleteRecord);
         // A server that computes a different MD5 for the same content.
-        assert_eq!(of(MD5_B, MD5_A, base_md5s(MD5_B, MD5_A)), SyncStep::Nothing);
+        assert_eq!(of(MD5_B, MD5_A, last_synced_md5s(MD5_B, MD5_A)), SyncStep::Nothing);
         assert_eq!(
-            of(MD5_C, MD5_A, base_md5s(MD5_B, MD5_A)),
+            of(MD5_C, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
             SyncStep::CopyTo(Side::Local)
         );
     }
@@ -158,16 +158,16 @@ mod tests {
                 SyncStep::ResolveConflict(decides)
             );
             assert_eq!(
-                compare(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C), decides),
+                compare(MD5_A, MD5_B, last_synced_md5s(MD5_C, MD5_C), decides),
                 SyncStep::ResolveConflict(decides)
             );
             // A change wins over a removal in either registry.
             assert_eq!(
-                compare(None, MD5_B, base_md5s(MD5_C, MD5_C), decides),
+                compare(None, MD5_B, last_synced_md5s(MD5_C, MD5_C), decides),
                 SyncStep::CopyTo(Side::Remote)
             );
             assert_eq!(
-                compare(MD5_B, None, base_md5s(MD5_C, MD5_C), decides),
+                compare(MD5_B, None, last_synced_md5s(MD5_C, MD5_C), decides),
                 SyncStep::CopyTo(Side::Local)
             );
         }
@@ -179,11 +179,11 @@ mod tests {
             is_conflict(compare(theirs, ours, known, Side::Remote), theirs, ours, known)
         };
         assert!(
-            of(MD5_A, MD5_B, base_md5s(MD5_C, MD5_C))
-                && of(MD5_A, None, base_md5s(MD5_C, MD5_C))
-                && of(None, MD5_B, base_md5s(MD5_C, MD5_C))
+            of(MD5_A, MD5_B, last_synced_md5s(MD5_C, MD5_C))
+                && of(MD5_A, None, last_synced_md5s(MD5_C, MD5_C))
+                && of(None, MD5_B, last_synced_md5s(MD5_C, MD5_C))
         );
-        assert!(!of(MD5_A, MD5_C, base_md5s(MD5_C, MD5_C)) && !of(None, MD5_C, base_md5s(MD5_C, MD5_C)));
+        assert!(!of(MD5_A, MD5_C, last_synced_md5s(MD5_C, MD5_C)) && !of(None, MD5_C, last_synced_md5s(MD5_C, MD5_C)));
         assert!(!of(MD5_A, None, None) && !of(None, MD5_B, None));
     }
 
@@ -191,7 +191,7 @@ mod tests {
     fn read_only_mirror_never_writes_to_remote() {
         for theirs in [None, MD5_A, MD5_B] {
             for ours in [None, MD5_A, MD5_B, MD5_C] {
-                for known in [None, base_md5s(MD5_A, MD5_A), base_md5s(MD5_B, MD5_A)] {
+                for known in [None, last_synced_md5s(MD5_A, MD5_A), last_synced_md5s(MD5_B, MD5_A)] {
                     let step = compare_read_only(theirs, ours, known);
                     let writes_there = matches!(
                         step,
@@ -204,20 +204,20 @@ mod tests {
             }
         }
         assert_eq!(
-            compare_read_only(MD5_A, MD5_B, base_md5s(MD5_A, MD5_A)),
+            compare_read_only(MD5_A, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::ResolveConflict(Side::Remote)
         );
         assert_eq!(
-            compare_read_only(MD5_A, None, base_md5s(MD5_A, MD5_A)),
+            compare_read_only(MD5_A, None, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::CopyTo(Side::Local)
         );
         assert_eq!(
-            compare_read_only(None, MD5_A, base_md5s(MD5_A, MD5_A)),
+            compare_read_only(None, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::RemoveFrom(Side::Local)
         );
         assert_eq!(compare_read_only(None, MD5_A, None), SyncStep::LocalOnly);
         assert_eq!(
-            compare_read_only(None, MD5_B, base_md5s(MD5_A, MD5_A)),
+            compare_read_only(None, MD5_B, last_synced_md5s(MD5_A, MD5_A)),
             SyncStep::LocalOnly
         );
     }

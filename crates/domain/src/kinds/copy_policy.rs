@@ -54,7 +54,7 @@ impl CopyOperation {
     }
 
     /// Returns the cluster-scoped kinds that this operation skips. Its report lists them once.
-    pub fn skipped_cluster_kinds(self) -> impl Iterator<Item = StoredKind> {
+    pub fn skipped_cluster_scoped_kinds(self) -> impl Iterator<Item = StoredKind> {
         let all = StoredKind::ALL.iter().copied();
         all.filter(move |kind| kind.copy_policy(self) == CopyPolicy::ClusterScoped)
     }

@@ -1,7 +1,7 @@
 //! Renders the stored kinds as Markdown tables for the manual.
 
 use super::{
-    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, CountLimit, SecretPart, StorageLocation,
+    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, CountLimit, SecretRedaction, StorageLocation,
     StoredKind, WriteAccess,
 };
 
@@ -22,10 +22,10 @@ pub fn kinds_markdown() -> String {
             BackupInclusion::WithUsers => "with users",
             BackupInclusion::None => "no",
         };
-        let secret = match kind.secret_part() {
-            SecretPart::None => "",
-            SecretPart::Part(part) => part,
-            SecretPart::Whole => "entire value",
+        let secret = match kind.secret_redaction() {
+            SecretRedaction::None => "",
+            SecretRedaction::Part(part) => part,
+            SecretRedaction::Whole => "entire value",
         };
         let copiers = CopyOperation::ALL
             .into_iter()

@@ -18,7 +18,7 @@ pub(crate) const CONFIGS: Table = Table(6);
 /// Gray versions of configs.
 pub(crate) const GRAY_VERSIONS: Table = Table(7);
 /// The range of history rows of each config.
-pub(crate) const HISTORY_HEADS: Table = Table(8);
+pub(crate) const HISTORY_RANGES: Table = Table(8);
 /// History rows.
 pub(crate) const HISTORY: Table = Table(9);
 /// Index from a day to the configs that have history rows on that day.
@@ -42,7 +42,7 @@ pub(crate) const PERMISSIONS: Table = Table(18);
 /// Authentication settings and token signing secrets.
 pub(crate) const AUTH_SETTINGS: Table = Table(19);
 /// The range of rows in the audit log.
-pub(crate) const AUDIT_HEAD: Table = Table(20);
+pub(crate) const AUDIT_RANGE: Table = Table(20);
 /// Rows of the audit log.
 pub(crate) const AUDIT: Table = Table(21);
 /// Distributed locks.
@@ -54,7 +54,7 @@ pub(crate) const SYNC_TASK: Table = Table(32);
 /// The sync state of each config, instance and namespace that is synced with a remote registry.
 pub(crate) const SYNC_RECORDS: Table = Table(33);
 /// Instances mirrored from a remote registry, in the same row format as persistent instances.
-pub(crate) const SYNCED_INSTANCES: Table = Table(34);
+pub(crate) const MIRRORED_INSTANCES: Table = Table(34);
 /// Prompts and skills with their versions.
 pub(crate) const AI_RESOURCES: Table = Table(40);
 /// Contents of prompt and skill versions. Excluded from the digest, because the resource row contains their MD5s.

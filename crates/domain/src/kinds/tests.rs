@@ -60,7 +60,7 @@ fn every_audit_action_maps_to_webhook_topic() {
     }
     for kind in StoredKind::ALL {
         assert_eq!(
-            kind.topic().is_none(),
+            kind.webhook_topic().is_none(),
             kind.audit_actions().is_empty(),
             "{kind:?}"
         );

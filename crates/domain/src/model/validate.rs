@@ -146,7 +146,7 @@ pub fn namespace_id(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceId/tenant";
     check_name_length(name, text, NAMESPACE_ID_MAX)?;
     // Corresponds to a full match of `^[\w-]+` in Java, where `\w` only matches ASCII.
-    check_characters_unless_relaxed(name, text, |character| {
+    check_characters_if_enabled(name, text, |character| {
         character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
     })
 }
@@ -167,7 +167,7 @@ pub fn namespace_name(text: &str) -> Result<(), ValidationError> {
 /// The reason why the Data ID is invalid.
 pub fn data_id(text: &str) -> Result<(), ValidationError> {
     check_name_length("dataId", text, DATA_ID_MAX)?;
-    check_characters_unless_relaxed("dataId", text, is_name_character)
+    check_characters_if_enabled("dataId", text, is_name_character)
 }
 
 /// Checks the characters and length of a group, which may be blank.
@@ -176,7 +176,7 @@ pub fn data_id(text: &str) -> Result<(), ValidationError> {
 /// The reason why the group is invalid.
 pub fn group(text: &str) -> Result<(), ValidationError> {
     check_name_length("group", text, GROUP_MAX)?;
-    check_characters_unless_relaxed("group", text, is_name_character)
+    check_characters_if_enabled("group", text, is_name_character)
 }
 
 /// Checks a service name without its group.
@@ -189,7 +189,7 @@ pub fn service_name(text: &str) -> Result<(), ValidationError> {
     if text.starts_with('@') || text.contains("@@") {
         return Err(ValidationError::IllegalCharacters { name });
     }
-    check_characters_unless_relaxed(name, text, is_visible_character)
+    check_characters_if_enabled(name, text, is_visible_character)
 }
 
 /// Checks cluster names: one, or several separated by commas.
@@ -390,7 +390,7 @@ fn exceeds_length(text: &str, max: usize) -> bool {
 }
 
 /// Like [`check_characters`]. After [`allow_any_characters`], all characters except control characters are allowed.
-fn check_characters_unless_relaxed(
+fn check_characters_if_enabled(
     name: &'static str,
     text: &str,
     allowed: impl Fn(char) -> bool,

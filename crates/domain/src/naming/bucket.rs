@@ -59,7 +59,7 @@ impl Registry {
         self.visit_bucket_records(origin, bucket, after, |key, record| {
             more = deltas.len() == PAGE_SIZE;
             if !more {
-                deltas.push(self.delta(key, record.revision, Some(record)));
+                deltas.push(self.record_delta(key, record.revision, Some(record)));
             }
             !more
         });

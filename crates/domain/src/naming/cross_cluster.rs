@@ -23,7 +23,7 @@ impl Registry {
             }
             Kind::Persistent => entry.persistent.is_some(),
         };
-        if self.entry(service, there).is_some_and(is_of_kind) {
+        if self.instance_entry(service, there).is_some_and(is_of_kind) {
             return vec![there.clone()];
         }
         let others = self.entries_in_other_clusters(service, there);
@@ -54,13 +54,13 @@ impl Registry {
     /// `there` if nothing matches.
     pub fn heartbeat_target(&self, now_ms: u64, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         let is_live = |entry: &Entry| entry.winning_record().is_some_and(Record::is_live);
-        if self.entry(service, there).is_some_and(is_live) {
+        if self.instance_entry(service, there).is_some_and(is_live) {
             return there.clone();
         }
         let found = self
             .find_in_any_cluster(service, there, Kind::Ephemeral)
             .swap_remove(0);
-        if found != *there || self.entry(service, there).is_some() {
+        if found != *there || self.instance_entry(service, there).is_some() {
             return found;
         }
         let has_left = |entry: &Entry| {
@@ -73,7 +73,7 @@ impl Registry {
     }
 
     /// Persistent instances with this address in other clusters of the service.
-    pub fn persistent_in_other_clusters(&self, service: &ServiceKey, here: &Endpoint) -> Vec<Endpoint> {
+    pub fn persistent_instances_in_other_clusters(&self, service: &ServiceKey, here: &Endpoint) -> Vec<Endpoint> {
         let others = self.entries_in_other_clusters(service, here);
         let persistent = others.filter(|(_, entry)| entry.persistent.is_some());
         persistent.map(|(endpoint, _)| endpoint.clone()).collect()
@@ -85,7 +85,7 @@ impl Registry {
     /// its client is alive ([`RegistryEvent::HiddenByTombstone`]).
     pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         let me = self.local_origin;
-        let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
+        let records = self.instance_entry(service, endpoint).map(|entry| entry.records.iter());
         let live: Vec<&Record> = records
             .into_iter()
             .flatten()
@@ -100,12 +100,12 @@ impl Registry {
         } else if beats_there {
             self.write_tombstone(now_ms, service, endpoint);
             let asked = self
-                .entry(service, endpoint)
-                .map_or_else(Vec::new, |entry| self.own_connections(entry));
+                .instance_entry(service, endpoint)
+                .map_or_else(Vec::new, |entry| self.local_connections_of_instance(entry));
             self.events
                 .extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
         } else {
-            self.remove_own_record(now_ms, service, endpoint, &Owner::Heartbeats);
+            self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
         }
     }
 

@@ -17,7 +17,7 @@ use crate::model::ServiceKey;
 use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
-use self::index::{ExclusionReason, NameForm, Resolution};
+use self::index::{ExclusionReason, DnsNameFormat, Resolution};
 pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 
@@ -113,7 +113,7 @@ impl Registry {
             return DnsEntry::Missing;
         };
         let (mut is_above, mut is_disputed) = (false, false);
-        for form in NameForm::ALL {
+        for form in DnsNameFormat::ALL {
             let (meaning, has_below) = index.resolve(name, form, services);
             is_above |= has_below;
             match meaning {
@@ -143,7 +143,7 @@ impl Registry {
         if !self.is_listed(key) {
             return Err(DnsNameError::Unknown);
         }
-        let names = NameForm::ALL
+        let names = DnsNameFormat::ALL
             .into_iter()
             .rev()
             .filter_map(|form| form.service_dns_name(key));
@@ -168,7 +168,7 @@ impl Registry {
     /// The default group is written as `default-group`, unless that name resolves to another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
         let index = self.index.dns.as_deref()?;
-        let full = NameForm::Full
+        let full = DnsNameFormat::Full
             .service_dns_name(key)
             .filter(|name| name.len() <= length_max)?;
         if index.owning_service(&full) != Some(key)
@@ -192,7 +192,7 @@ impl Registry {
             .dns
             .as_deref()
             .filter(|index| index.check_indexable(key).is_ok())?;
-        let shortest = NameForm::ALL
+        let shortest = DnsNameFormat::ALL
             .into_iter()
             .rev()
             .find_map(|form| form.service_dns_name(key))?;

@@ -22,7 +22,7 @@ pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
 impl Record {
     /// Returns the delay between the last activity of a heartbeat-based record or tombstone and its next
     /// expiry check, in milliseconds.
-    pub(super) fn check_delay_ms(&self) -> u64 {
+    pub(super) fn expiry_check_delay_ms(&self) -> u64 {
         match &self.body {
             RecordBody::Live {
                 instance,
@@ -55,24 +55,24 @@ impl Registry {
     }
 
     /// Removes the expired empty services of one bucket.
-    pub fn sweep_bucket(&mut self, now_ms: u64, bucket: usize) {
+    pub fn sweep_empty_services_in_bucket(&mut self, now_ms: u64, bucket: usize) {
         if let Some(before) = now_ms.checked_sub(EMPTY_SERVICE_TTL_MS) {
             self.remove_empty_services(bucket, before);
         }
     }
 
     /// Removes all expired empty services and releases memory left over from a burst. This visits every service. A
-    /// caller that must not block that long should call [`Registry::sweep_bucket`] for each bucket and then
-    /// [`Registry::shrink`].
+    /// caller that must not block that long should call [`Registry::sweep_empty_services_in_bucket`] for each bucket and then
+    /// [`Registry::shrink_to_fit`].
     pub fn sweep_empty_services(&mut self, now_ms: u64) {
         for bucket in 0..BUCKET_COUNT {
-            self.sweep_bucket(now_ms, bucket);
+            self.sweep_empty_services_in_bucket(now_ms, bucket);
         }
-        self.shrink();
+        self.shrink_to_fit();
     }
 
     /// Releases unused capacity after a burst of registrations.
-    pub fn shrink(&mut self) {
+    pub fn shrink_to_fit(&mut self) {
         if self.connections.len() < self.connections.capacity() / 4 {
             self.connections.shrink_to(self.connections.len() * 2);
         }
@@ -81,14 +81,14 @@ impl Registry {
     /// Resets the heartbeat deadlines of all instances after services were reassigned between nodes, so that clients
     /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
     /// heartbeats for them, and they must expire before the tombstone does.
-    pub fn renew_deadlines(&mut self, now_ms: u64) {
+    pub fn renew_heartbeat_deadlines(&mut self, now_ms: u64) {
         // Store the renewal time once instead of updating up to a million instances. Each timer reads it when
         // it fires.
         self.renewed_ms = now_ms;
     }
 
     /// Returns the start time for the deadlines of an instance record: its last activity, or the last
-    /// [`Registry::renew_deadlines`].
+    /// [`Registry::renew_heartbeat_deadlines`].
     fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
         match renewed {
@@ -105,7 +105,7 @@ impl Registry {
         else {
             return;
         };
-        let Some(entry) = self.entry(&service, &endpoint) else {
+        let Some(entry) = self.instance_entry(&service, &endpoint) else {
             return;
         };
         let Some(record) = entry.record(self.local_origin, &Owner::Heartbeats) else {
@@ -118,7 +118,7 @@ impl Registry {
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
             ExpiryAction::Reschedule(at_ms) => at_ms,
             ExpiryAction::Remove => {
-                return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
+                return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
             }
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
@@ -133,7 +133,7 @@ impl Registry {
                     instance,
                     healthy: false,
                 };
-                self.write_own_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
+                self.write_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
                 at_ms
             }
         };
@@ -155,7 +155,7 @@ impl Registry {
 
     /// Returns the expiry action for an instance record whose deadlines start at `from_ms`.
     fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
-        let due_ms = from_ms + record.check_delay_ms();
+        let due_ms = from_ms + record.expiry_check_delay_ms();
         if due_ms > now_ms {
             return ExpiryAction::Reschedule(due_ms);
         }

@@ -31,7 +31,7 @@ impl Registry {
         let owner = Owner::Connection(Arc::clone(connection));
         let me = self.local_origin;
         let records = self
-            .entry(service, endpoint)
+            .instance_entry(service, endpoint)
             .map(|entry| entry.records.as_slice());
         let live = records
             .unwrap_or_default()
@@ -40,24 +40,24 @@ impl Registry {
         let (own, others): (Vec<&Record>, Vec<&Record>) =
             live.partition(|record| record.origin == me && record.owner == owner);
         let output = own.first().map(|record| record.stamp);
-        let lives_here = |record: &Record| record.origin == me && !self.is_retained(record);
+        let lives_here = |record: &Record| record.origin == me && !self.is_retained_for_reconnect(record);
         let stays = others
             .iter()
             .any(|record| lives_here(record) || output.is_some_and(|output| record.stamp > output));
         if stays {
-            self.remove_own_record(now_ms, service, endpoint, &owner);
+            self.remove_local_record(now_ms, service, endpoint, &owner);
         } else if output.is_some() || !others.is_empty() {
             self.deregister(now_ms, service, endpoint);
         }
         let asked = self
-            .entry(service, endpoint)
-            .map_or_else(Vec::new, |entry| self.own_connections(entry));
+            .instance_entry(service, endpoint)
+            .map_or_else(Vec::new, |entry| self.local_connections_of_instance(entry));
         self.events
             .extend(asked.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 
     /// Connections of this node that keep an instance alive.
-    pub(super) fn own_connections(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
+    pub(super) fn local_connections_of_instance(&self, entry: &super::service::Entry) -> Vec<Arc<str>> {
         let own = entry
             .records
             .iter()

@@ -26,7 +26,7 @@ impl Registry {
     /// Returns the health details of an instance; `None` if it does not exist.
     pub fn health_details(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthDetails> {
         let seen = self.instance(service, endpoint)?;
-        let entry = self.entry(service, endpoint)?;
+        let entry = self.instance_entry(service, endpoint)?;
         let is_beaten =
             |record: &&Record| record.origin == self.local_origin && record.owner == Owner::Heartbeats;
         let beaten = entry
@@ -79,12 +79,12 @@ mod tests {
     use super::*;
     use crate::model::NamespaceId;
     use crate::naming::{
-        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, StampClock,
+        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, TimestampClock,
         StoredInstance,
     };
 
     fn registry(node: u64) -> Registry {
-        Registry::new(Origin { node, boot: 1 }, StampClock::new(1_000, 0))
+        Registry::new(Origin { node, boot: 1 }, TimestampClock::new(1_000, 0))
     }
 
     fn service() -> ServiceKey {
@@ -153,18 +153,18 @@ mod tests {
             }),
         };
         let mut registry = registry(1);
-        registry.replace_replicated(5, [instance(true)]);
+        registry.replace_replicated_values(5, [instance(true)]);
         assert_eq!(instance_health_details(&registry).since_ms, None);
-        registry.apply_replicated(7, &instance(false));
-        registry.apply_replicated(8, &instance(false));
+        registry.apply_replicated_value(7, &instance(false));
+        registry.apply_replicated_value(8, &instance(false));
         assert_eq!(instance_health_details(&registry).since_ms, Some(7));
-        registry.replace_replicated(9, [instance(false)]);
+        registry.replace_replicated_values(9, [instance(false)]);
         assert_eq!(
             instance_health_details(&registry).since_ms,
             Some(7),
             "nothing has changed"
         );
-        registry.replace_replicated(10, [instance(true)]);
+        registry.replace_replicated_values(10, [instance(true)]);
         assert_eq!(
             instance_health_details(&registry).since_ms,
             None,

@@ -29,7 +29,7 @@ impl RecordId {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct OwnRecordKeys {
+pub(super) struct LocalRecordKeys {
     blocks: Vec<Block>,
     /// Blocks that are not full. The lowest block is filled first, so that higher blocks become empty after a
     /// burst.
@@ -51,7 +51,7 @@ impl Block {
     }
 }
 
-impl OwnRecordKeys {
+impl LocalRecordKeys {
     pub(super) fn add(&mut self, key: RecordKey) -> RecordId {
         let number = self.non_full_blocks.first().copied().unwrap_or_else(|| {
             self.non_full_blocks.insert(self.blocks.len());
@@ -123,7 +123,7 @@ mod tests {
 
     #[test]
     fn id_resolves_to_key_until_removed() {
-        let (mut keys, mut random) = (OwnRecordKeys::default(), StdRng::seed_from_u64(1));
+        let (mut keys, mut random) = (LocalRecordKeys::default(), StdRng::seed_from_u64(1));
         let (mut expected, mut ids) = (BTreeMap::new(), Vec::new());
         for share_added in [0.9, 0.3, 0.7, 0.0] {
             for port in 0..20_000 {

@@ -10,12 +10,12 @@ use super::expiry::TIMER_MAX_MS;
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 use super::timer_wheel::TimerWheel;
 
 impl Registry {
     /// Number of instance records of this node, including tombstones.
-    pub fn own_record_count(&self) -> usize {
+    pub fn local_record_count(&self) -> usize {
         self.own.len()
     }
 
@@ -62,13 +62,13 @@ impl Registry {
     }
 
     /// Writes an instance record of this node with the given timestamp.
-    pub(super) fn write_own_record(
+    pub(super) fn write_local_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
-        stamp: Stamp,
+        stamp: Timestamp,
         body: RecordBody,
     ) {
         let me = self.local_origin;
@@ -131,14 +131,14 @@ impl Registry {
     }
 
     /// Removes an instance record of this node.
-    pub(super) fn remove_own_record(
+    pub(super) fn remove_local_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
     ) {
-        let Some(record) = self.own_record(service, endpoint, owner).cloned() else {
+        let Some(record) = self.local_record(service, endpoint, owner).cloned() else {
             return;
         };
         self.tombstones -= usize::from(!record.is_live());
@@ -156,7 +156,7 @@ impl Registry {
             kept.remove(&record.id);
         }
         let me = self.local_origin;
-        self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
+        self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
             entry.records.retain(|record| {
                 record.origin != me || (record.owner != *owner && !is_bug_enabled(Bug::DisconnectTakesAll))
             });
@@ -166,7 +166,7 @@ impl Registry {
 
 /// Sets a timer for the instance record's next deadline, unless an earlier one is set already.
 fn arm_timer(timers: &mut TimerWheel<Timer>, now_ms: u64, record: &mut Record) {
-    let at_ms = (record.last_activity_ms + record.check_delay_ms()).min(now_ms + TIMER_MAX_MS);
+    let at_ms = (record.last_activity_ms + record.expiry_check_delay_ms()).min(now_ms + TIMER_MAX_MS);
     if at_ms < record.timer_ms {
         record.timer_ms = at_ms;
         let record = record.id;

@@ -30,7 +30,7 @@ impl Registry {
     /// node may always own at least `own_min` records.
     pub fn remaining_capacity(&self, own_min: usize) -> usize {
         let by_memory = self.bytes_max.saturating_sub(self.memory_bytes()) / RECORD_BYTES;
-        by_memory.max(own_min.saturating_sub(self.own_record_count()))
+        by_memory.max(own_min.saturating_sub(self.local_record_count()))
     }
 
     /// Returns [`Registry::remaining_capacity`] in bytes.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::record::Owner;
 use super::registry::Registry;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 use crate::model::{Endpoint, ServiceKey};
 
 /// The source that keeps an instance registered.
@@ -22,9 +22,9 @@ impl Registry {
     /// Returns the visible instances of a service, each with all its publishers and the timestamps of their
     /// last registrations. An instance has several publishers while its client moves from one connection to
     /// another.
-    pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Stamp)> {
+    pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Timestamp)> {
         let found = self.services.get(service);
-        let content = found.map(|service| service.content_stamp).unwrap_or_default();
+        let content = found.map(|service| service.content_timestamp).unwrap_or_default();
         let entries = found.into_iter().flat_map(|service| &service.entries);
         entries.flat_map(move |(endpoint, entry)| {
             // Skip instances that are hidden by a tombstone.
@@ -52,12 +52,12 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::{Instance, Origin, StampClock};
+    use crate::naming::{Instance, Origin, TimestampClock};
 
     #[test]
     fn all_publishers_are_listed_until_deregistration() {
         let me = Origin { node: 1, boot: 1 };
-        let mut registry = Registry::new(me, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(me, TimestampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
         let connection = Owner::Connection("1_a_2".into());

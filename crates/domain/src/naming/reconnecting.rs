@@ -31,7 +31,7 @@ use super::changes::BUCKET_COUNT;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
 use super::service::Entry;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
 /// to 30 s.
@@ -74,7 +74,7 @@ pub(super) struct ReconnectTracker {
     /// Closed connections of this node whose instance records are retained.
     retained: HashSet<Arc<str>>,
     /// Progress of the scan through the instance records of each failed node.
-    scans: HashMap<Origin, AdoptionScan>,
+    scans: HashMap<Origin, FailedNodeScanProgress>,
     /// Instances for which another node has reported a newer record, with the time at which their adopted records are
     /// dropped.
     superseded: HashMap<(ServiceKey, Endpoint), u64>,
@@ -101,7 +101,7 @@ struct AdoptedConnection {
 
 /// Progress of a scan through the instance records of an unreachable node.
 #[derive(Debug)]
-struct AdoptionScan {
+struct FailedNodeScanProgress {
     bucket: usize,
     /// Value of [`ReconnectTracker::connect_count`] when the scan started.
     connect_count: u64,
@@ -128,7 +128,7 @@ impl Registry {
     }
 
     /// Records that a client has subscribed to a service or registered an instance.
-    pub fn on_client_restoring(&mut self, now_ms: u64, connection: &str) {
+    pub fn extend_reconnect_window(&mut self, now_ms: u64, connection: &str) {
         let addresses = &mut self.reconnecting.addresses;
         if let Some(known) =
             address_from_connection_id(connection).and_then(|address| addresses.get_mut(address))
@@ -143,7 +143,7 @@ impl Registry {
     }
 
     /// Retains the instances of a closed connection until each is registered again or
-    /// [`Registry::release_retained_batch`] is called.
+    /// [`Registry::remove_retained_instance_batch`] is called.
     pub fn retain_connection_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
         let Some(records) = self.connections.get(connection) else {
             return;
@@ -161,7 +161,7 @@ impl Registry {
     }
 
     /// Removes one batch of the instances retained for a closed connection. Returns true if more remain.
-    pub fn release_retained_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
+    pub fn remove_retained_instance_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
         let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
         if !has_more {
             self.reconnecting.retained.remove(connection);
@@ -171,7 +171,7 @@ impl Registry {
 
     /// True if an instance is listed only because this node retains it for a closed connection.
     pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
+        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
         winner.is_some_and(
             |record| matches!(&record.owner, Owner::Connection(id) if self.reconnecting.retained.contains(id)),
         )
@@ -180,12 +180,12 @@ impl Registry {
     /// Adopts the instance records of a failed node that belong to clients reconnecting to this node.
     /// `heard_ms` is the time of the last contact with the failed node, or 0 for never. The work is
     /// incremental, so call this repeatedly until the records of the failed node are dropped.
-    pub fn adopt_records(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
+    pub fn adopt_failed_node_instances(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
         if is_bug_enabled(Bug::NothingTakenOver) {
             return;
         }
         let connect_count = self.reconnecting.connect_count;
-        let first = AdoptionScan {
+        let first = FailedNodeScanProgress {
             bucket: 0,
             connect_count,
         };
@@ -194,7 +194,7 @@ impl Registry {
             if scan.connect_count == connect_count {
                 return;
             }
-            *scan = AdoptionScan {
+            *scan = FailedNodeScanProgress {
                 bucket: 0,
                 connect_count,
             };
@@ -222,7 +222,7 @@ impl Registry {
                 let kept = AdoptedConnection { lost, until_ms };
                 self.reconnecting.adopted.entry(Arc::clone(id)).or_insert(kept);
             }
-            self.write_own_record(
+            self.write_local_record(
                 now_ms,
                 &service,
                 &endpoint,
@@ -295,7 +295,7 @@ impl Registry {
     }
 
     /// Whether this node keeps the instance record for a reconnecting client.
-    pub(super) fn is_retained(&self, record: &Record) -> bool {
+    pub(super) fn is_retained_for_reconnect(&self, record: &Record) -> bool {
         let Owner::Connection(id) = &record.owner else {
             return false;
         };
@@ -317,7 +317,7 @@ impl Registry {
         if is_ours {
             // Peers receive the newer record first, since it is in the same stream.
             for owner in old {
-                self.remove_own_record(now_ms, service, endpoint, &owner);
+                self.remove_local_record(now_ms, service, endpoint, &owner);
             }
         } else if !old.is_empty() {
             let place = (service.clone(), endpoint.clone());
@@ -334,7 +334,7 @@ impl Registry {
         let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
         for (service, endpoint) in due {
             for owner in self.superseded_record_owners(&service, &endpoint).0 {
-                self.remove_own_record(now_ms, &service, &endpoint, &owner);
+                self.remove_local_record(now_ms, &service, &endpoint, &owner);
             }
         }
     }
@@ -342,12 +342,12 @@ impl Registry {
     /// Returns the owners of the retained records of an instance that are older than its newest record, and
     /// whether this node owns the newest record.
     fn superseded_record_owners(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
-        let Some(entry) = self.entry(service, endpoint) else {
+        let Some(entry) = self.instance_entry(service, endpoint) else {
             return (Vec::new(), false);
         };
-        let newest: Stamp = entry.highest_stamp();
+        let newest: Timestamp = entry.highest_timestamp();
         let is_ours = |record: &Record| record.stamp == newest && record.origin == self.local_origin;
-        let kept = entry.records.iter().filter(|record| self.is_retained(record));
+        let kept = entry.records.iter().filter(|record| self.is_retained_for_reconnect(record));
         let old = kept.filter(|record| record.stamp < newest);
         let owners = old.map(|record| record.owner.clone()).collect();
         (owners, entry.records.iter().any(is_ours))

@@ -6,7 +6,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::local_record_keys::RecordId;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// Initial capacity of the buffer for the digest of an instance record. Nearly all records fit.
 const DIGEST_BUFFER_BYTES: usize = 320;
@@ -77,7 +77,7 @@ pub struct Record {
     /// Among the records of one instance, the one with the highest timestamp wins. Only client operations
     /// allocate a new timestamp, never timers. Otherwise, marking an instance unhealthy on this node could
     /// override a newer heartbeat on another node.
-    pub stamp: Stamp,
+    pub stamp: Timestamp,
     /// Revision of the last change to the instance record, regardless of its cause.
     pub revision: Revision,
     /// The registration or tombstone.
@@ -96,7 +96,7 @@ impl Record {
     }
 
     /// Returns the key that orders the records of one instance; the highest wins. The order is the same on every node.
-    pub fn rank(&self) -> (Stamp, Origin, &Owner) {
+    pub fn precedence_key(&self) -> (Timestamp, Origin, &Owner) {
         (self.stamp, self.origin, &self.owner)
     }
 
@@ -158,7 +158,7 @@ mod tests {
             origin: Origin { node: 1, boot: 2 },
             id: RecordId::NONE,
             owner,
-            stamp: Stamp(3),
+            stamp: Timestamp(3),
             revision: Revision(4),
             body,
             last_activity_ms: 5,

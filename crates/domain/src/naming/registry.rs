@@ -15,13 +15,13 @@ use super::bugs::{Bug, is_bug_enabled};
 use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
-use super::local_record_keys::{OwnRecordKeys, RecordId};
+use super::local_record_keys::{LocalRecordKeys, RecordId};
 use super::reconnecting::ReconnectTracker;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
-use super::stamp::{Clocks, Stamp};
+use super::stamp::{Clocks, Timestamp};
 use super::timer_wheel::TimerWheel;
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
@@ -41,7 +41,7 @@ pub enum RegistryEvent {
         /// Key of the changed service.
         service: ServiceKey,
         /// New logical timestamp of the service (`lastRefTime` in Nacos).
-        stamp: Stamp,
+        stamp: Timestamp,
     },
     /// A service has gained its first instance.
     Appeared(ServiceKey),
@@ -124,13 +124,13 @@ pub struct Registry {
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
     /// Keys of this node's instance records.
-    pub(super) own: OwnRecordKeys,
+    pub(super) own: LocalRecordKeys,
     pub(super) changes: RecordChangelog,
     pub(super) digest: Digest,
     pub(super) replicas: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
-    /// Services whose logical timestamps must be sent to peers; see [`Registry::take_changed_stamps`].
+    /// Services whose logical timestamps must be sent to peers; see [`Registry::take_changed_timestamps`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
     pub(super) is_single_node: bool,
@@ -138,7 +138,7 @@ pub struct Registry {
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
     pub(super) tombstones: usize,
-    /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_deadlines`].
+    /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_heartbeat_deadlines`].
     pub(super) renewed_ms: u64,
     /// Clients of failed nodes that are reconnecting.
     pub(super) reconnecting: ReconnectTracker,
@@ -155,7 +155,7 @@ pub struct Registration {
     pub healthy: bool,
     /// The highest timestamp of the instance known to the forwarding node. The new record must rank above it,
     /// because that node may know of a deregistration that has not reached this node.
-    pub highest_known_stamp: Stamp,
+    pub highest_known_timestamp: Timestamp,
 }
 
 impl Registration {
@@ -164,7 +164,7 @@ impl Registration {
         Registration {
             instance,
             healthy,
-            highest_known_stamp: Stamp::default(),
+            highest_known_timestamp: Timestamp::default(),
         }
     }
 }
@@ -178,7 +178,7 @@ impl Registry {
             services: ServiceTable::default(),
             index: service_index::ServiceIndex::default(),
             connections: HashMap::default(),
-            own: OwnRecordKeys::default(),
+            own: LocalRecordKeys::default(),
             changes: RecordChangelog::default(),
             digest: Digest::default(),
             replicas: BTreeMap::new(),
@@ -242,12 +242,12 @@ impl Registry {
         registration: Registration,
     ) -> Result<(), InstanceKindMismatch> {
         self.check_accepts_ephemeral(service, std::iter::once(endpoint))?;
-        self.register_checked(now_ms, owner, service, endpoint, registration);
+        self.register_after_kind_check(now_ms, owner, service, endpoint, registration);
         Ok(())
     }
 
     /// Registers an instance after the kind of the service has been checked.
-    fn register_checked(
+    fn register_after_kind_check(
         &mut self,
         now_ms: u64,
         owner: &Owner,
@@ -256,26 +256,26 @@ impl Registry {
         Registration {
             instance,
             healthy,
-            highest_known_stamp,
+            highest_known_timestamp,
         }: Registration,
     ) {
         let body = RecordBody::Live {
             instance: Arc::new(instance),
             healthy,
         };
-        let entry = self.entry(service, endpoint);
-        let highest = entry.map(Entry::highest_stamp).unwrap_or_default();
+        let entry = self.instance_entry(service, endpoint);
+        let highest = entry.map(Entry::highest_timestamp).unwrap_or_default();
         let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
         let winner = entry.and_then(Entry::winning_record).filter(wins);
-        if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_stamp) {
+        if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_timestamp) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_activity(now_ms, service, endpoint, owner);
         }
         self.clocks
             .records
-            .observe(now_ms, Stamp(highest_known_stamp.0.saturating_add(1)));
-        let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
+            .observe(now_ms, Timestamp(highest_known_timestamp.0.saturating_add(1)));
+        let stamp = self.clocks.records.next_timestamp(now_ms, highest);
+        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
     /// Replaces all instances that a connection has registered in a service with the given instances.
@@ -301,7 +301,7 @@ impl Registry {
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
             let registration = Registration::new(instance, healthy);
-            self.register_checked(now_ms, &owner, service, &endpoint, registration);
+            self.register_after_kind_check(now_ms, &owner, service, &endpoint, registration);
         }
         Ok(())
     }
@@ -310,7 +310,7 @@ impl Registry {
     /// instance. A tombstone is written even then, because another node may know it.
     pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let me = self.local_origin;
-        let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
+        let records = self.instance_entry(service, endpoint).map(|entry| entry.records.iter());
         let own = records
             .into_iter()
             .flatten()
@@ -318,7 +318,7 @@ impl Registry {
         let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
         let known = self.write_tombstone(now_ms, service, endpoint);
         for owner in own {
-            self.remove_own_record(now_ms, service, endpoint, &owner);
+            self.remove_local_record(now_ms, service, endpoint, &owner);
         }
         known
     }
@@ -326,7 +326,7 @@ impl Registry {
     /// Writes a tombstone that ranks above all records of an instance. Returns the same as [`Registry::deregister`].
     pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let records = self
-            .entry(service, endpoint)
+            .instance_entry(service, endpoint)
             .map(|entry| entry.records.as_slice());
         let records = records.unwrap_or_default();
         let live: Vec<_> = records.iter().filter(|record| record.is_live()).collect();
@@ -345,7 +345,7 @@ impl Registry {
             false => keep_ms.min(TOMBSTONE_MAX_MS),
         };
         if is_bug_enabled(Bug::NoTombstone) {
-            self.remove_own_record(now_ms, service, endpoint, &Owner::Heartbeats);
+            self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
             let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
                 2_000
@@ -353,7 +353,7 @@ impl Registry {
                 keep_ms
             };
             let tombstone = RecordBody::Tombstone { keep_ms };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Heartbeats, tombstone);
+            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, tombstone);
         }
         known
     }
@@ -366,7 +366,7 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
+        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
@@ -376,7 +376,7 @@ impl Registry {
             }) => {
                 let own = *origin == self.local_origin && *owner == Owner::Heartbeats;
                 let below = is_bug_enabled(Bug::BeatStaysBelow)
-                    && self.own_record(service, endpoint, &Owner::Heartbeats).is_some();
+                    && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
                 let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));
                 (Arc::clone(instance), fresh)
             }
@@ -387,7 +387,7 @@ impl Registry {
             }) => match full {
                 None => return HeartbeatResult::Unknown,
                 Some(instance) if now_ms < last_activity_ms + HEARTBEAT_HOLDOFF_MS => {
-                    return accepted_heartbeat(&instance);
+                    return accepted_heartbeat_result(&instance);
                 }
                 Some(instance) => (Arc::new(instance), false),
             },
@@ -396,7 +396,7 @@ impl Registry {
                 Some(instance) => (Arc::new(instance), false),
             },
         };
-        let response = accepted_heartbeat(&instance);
+        let response = accepted_heartbeat_result(&instance);
         if fresh {
             self.record_activity(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
@@ -404,7 +404,7 @@ impl Registry {
                 instance,
                 healthy: true,
             };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Heartbeats, body);
+            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, body);
         }
         response
     }
@@ -430,7 +430,7 @@ impl Registry {
                 service, endpoint, ..
             }) = self.own.get(id).cloned()
             {
-                self.remove_own_record(now_ms, &service, &endpoint, &owner);
+                self.remove_local_record(now_ms, &service, &endpoint, &owner);
             }
         }
         more
@@ -447,19 +447,19 @@ impl Registry {
             else {
                 continue;
             };
-            let winner = self.entry(&service, &endpoint).and_then(Entry::winning_record);
+            let winner = self.instance_entry(&service, &endpoint).and_then(Entry::winning_record);
             if winner.is_some_and(Record::is_live) {
                 continue;
             }
-            if let Some(record) = self.own_record(&service, &endpoint, &owner) {
+            if let Some(record) = self.local_record(&service, &endpoint, &owner) {
                 let body = record.body.clone();
-                self.write_winning_record(now_ms, &service, &endpoint, &owner, body);
+                self.write_superseding_record(now_ms, &service, &endpoint, &owner, body);
             }
         }
     }
 }
 
-fn accepted_heartbeat(instance: &Instance) -> HeartbeatResult {
+fn accepted_heartbeat_result(instance: &Instance) -> HeartbeatResult {
     HeartbeatResult::Accepted {
         interval_ms: instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS),
     }

@@ -16,7 +16,7 @@ use super::local_record_keys::RecordId;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// The replication state of another node's instance records.
 #[derive(Debug, Default)]
@@ -33,9 +33,9 @@ pub(super) struct ReplicaState {
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
-/// Progress of [`Registry::drop_origin`].
+/// Progress of [`Registry::drop_records_of_origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DropProgress {
+pub enum ReplicaRemovalProgress {
     /// All instance records are removed.
     All,
     /// Records remain; call again soon.
@@ -56,10 +56,10 @@ pub struct Delta {
     /// Revision of the change.
     pub revision: Revision,
     /// The new content; `None` if the instance record was removed.
-    pub written: Option<(Stamp, RecordBody)>,
+    pub written: Option<(Timestamp, RecordBody)>,
     /// The sender's logical timestamp of the service. The receiver raises its own timestamp to at least this
     /// value.
-    pub service_stamp: Stamp,
+    pub service_stamp: Timestamp,
 }
 
 /// The changes of one origin node between two revisions. Superseded changes are omitted.
@@ -101,7 +101,7 @@ impl Registry {
     }
 
     /// Digest of this node's instance records as of its newest revision.
-    pub fn own_digest(&self) -> &Digest {
+    pub fn local_records_digest(&self) -> &Digest {
         &self.digest
     }
 
@@ -116,9 +116,9 @@ impl Registry {
             }
             let delta = match change {
                 RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
-                RecordChange::Removed(key) => self.delta((**key).clone(), revision, None),
+                RecordChange::Removed(key) => self.record_delta((**key).clone(), revision, None),
                 RecordChange::Written(id) => match self.own.get(*id) {
-                    Some(key) => self.own_delta(key, revision),
+                    Some(key) => self.local_record_delta(key, revision),
                     None => continue,
                 },
             };
@@ -142,7 +142,7 @@ impl Registry {
         let mut deltas = preallocate_deltas(from, through, count_max);
         for (revision, id) in self.changes.records_in_revision_range(from, through) {
             let Some(key) = self.own.get(id) else { continue };
-            deltas.push(self.own_delta(key, revision));
+            deltas.push(self.local_record_delta(key, revision));
             if deltas.len() == count_max {
                 through = revision;
                 break;
@@ -157,14 +157,14 @@ impl Registry {
     }
 
     /// Returns the current content of an instance record owned by this node.
-    fn own_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
+    fn local_record_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
         let record = entry.and_then(|entry| entry.record(self.local_origin, &key.owner));
         record_to_delta(key.clone(), revision, service, record)
     }
 
-    pub(super) fn delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
+    pub(super) fn record_delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
         let service = self.services.get(&key.service);
         record_to_delta(key, revision, service, record)
     }
@@ -191,7 +191,7 @@ impl Registry {
 
     /// Returns the other origins whose instance records this node replicates, each with the revision up to
     /// which all its changes are known, and its record count.
-    pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
+    pub fn replicated_origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
         let copies = self.replicas.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
@@ -228,13 +228,13 @@ impl Registry {
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
     /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
     pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
-        let record = self.own_record(service, endpoint, &Owner::Heartbeats)?;
+        let record = self.local_record(service, endpoint, &Owner::Heartbeats)?;
         let key = RecordKey {
             service: service.clone(),
             endpoint: endpoint.clone(),
             owner: Owner::Heartbeats,
         };
-        Some(self.delta(key, record.revision, Some(record)))
+        Some(self.record_delta(key, record.revision, Some(record)))
     }
 
     /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of its other changes, if that node is known. The same
@@ -268,12 +268,12 @@ impl Registry {
 
     /// Removes the instance records of another origin node that has left permanently or has restarted. A
     /// tombstone is kept while it hides a record. Large numbers of records take several calls.
-    pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> DropProgress {
+    pub fn drop_records_of_origin(&mut self, now_ms: u64, origin: Origin) -> ReplicaRemovalProgress {
         if origin == self.local_origin {
-            return DropProgress::All;
+            return ReplicaRemovalProgress::All;
         }
         let Some(copies) = self.replicas.get_mut(&origin) else {
-            return DropProgress::All;
+            return ReplicaRemovalProgress::All;
         };
         let (from, floor) = copies.dropping.take().unwrap_or((0, copies.floor));
         copies.floor = Revision::default();
@@ -284,25 +284,25 @@ impl Registry {
                 if let Some(copies) = self.replicas.get_mut(&origin) {
                     copies.dropping = Some((bucket, floor));
                 }
-                return DropProgress::More;
+                return ReplicaRemovalProgress::More;
             }
-            dropped += self.drop_bucket(now_ms, origin, bucket);
+            dropped += self.drop_replicas_in_bucket(now_ms, origin, bucket);
         }
         match self.replicas.get_mut(&origin) {
             Some(copies) if copies.records > 0 => {
                 copies.floor = floor;
-                DropProgress::TombstonesRemain
+                ReplicaRemovalProgress::TombstonesRemain
             }
             _ => {
                 self.replicas.remove(&origin);
-                DropProgress::All
+                ReplicaRemovalProgress::All
             }
         }
     }
 
     /// Removes another node's instance records from a bucket of services, except tombstones that hide a
     /// record. Returns how many records there were.
-    fn drop_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
+    fn drop_replicas_in_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
         let keys = self.record_keys_in_bucket(origin, bucket);
         let count = keys.len();
         for key in keys {
@@ -321,7 +321,7 @@ impl Registry {
     /// originating node assigns to the second. A client that switches from the peer to the originating node
     /// would ignore the second change as stale. So nodes exchange their timestamps, and each raises its own
     /// to the highest.
-    pub fn take_changed_stamps(&mut self) -> Vec<(ServiceKey, Stamp)> {
+    pub fn take_changed_timestamps(&mut self) -> Vec<(ServiceKey, Timestamp)> {
         let services = std::mem::take(&mut self.restamped);
         let stamped = services.into_iter().filter_map(|key| {
             let service = self.services.get_mut(&key)?;
@@ -332,7 +332,7 @@ impl Registry {
     }
 
     /// Raises the timestamp of a service to at least the timestamp that a peer has served.
-    pub fn raise_to_peer_stamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
+    pub fn raise_to_peer_timestamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Timestamp) {
         self.clocks.lists.observe(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
             service.stamp = service.stamp.max(stamp);
@@ -341,7 +341,7 @@ impl Registry {
 
     /// True for a tombstone that hides a live record.
     fn hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
-        let Some(entry) = self.entry(&key.service, &key.endpoint) else {
+        let Some(entry) = self.instance_entry(&key.service, &key.endpoint) else {
             return false;
         };
         let tombstone = entry
@@ -379,7 +379,7 @@ impl Registry {
             service_stamp,
         } = delta;
         let before = self
-            .entry(&key.service, &key.endpoint)
+            .instance_entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner));
         if !is_news(before.map(|record| record.revision), revision) {
             return;
@@ -414,13 +414,13 @@ impl Registry {
         });
         self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
         if covers {
-            self.emit_hidden_connection_events(&key.service, &key.endpoint);
+            self.emit_hidden_by_tombstone_events(&key.service, &key.endpoint);
         }
     }
 
     pub(super) fn remove_replica(&mut self, now_ms: u64, origin: Origin, key: &RecordKey) {
         let before = self
-            .entry(&key.service, &key.endpoint)
+            .instance_entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner))
             .map(|record| record.digest(&key.service, &key.endpoint));
         let Some(before) = before else { return };
@@ -428,7 +428,7 @@ impl Registry {
             copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.edit_entry(now_ms, &key.service, &key.endpoint, Stamp::default(), |entry| {
+        self.edit_entry(now_ms, &key.service, &key.endpoint, Timestamp::default(), |entry| {
             entry
                 .records
                 .retain(|record| record.origin != origin || record.owner != key.owner);
@@ -436,14 +436,14 @@ impl Registry {
     }
 
     /// Emits [`RegistryEvent::HiddenByTombstone`] for each local connection whose instance is hidden by a tombstone.
-    fn emit_hidden_connection_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
-        let Some(entry) = self.entry(service, endpoint) else {
+    fn emit_hidden_by_tombstone_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
+        let Some(entry) = self.instance_entry(service, endpoint) else {
             return;
         };
         if entry.winning_record().is_some_and(Record::is_live) {
             return;
         }
-        let covered: Vec<Arc<str>> = self.own_connections(entry);
+        let covered: Vec<Arc<str>> = self.local_connections_of_instance(entry);
         self.events
             .extend(covered.into_iter().map(RegistryEvent::HiddenByTombstone));
     }

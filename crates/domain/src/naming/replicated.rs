@@ -10,7 +10,7 @@ use super::changes::{BUCKET_COUNT, bucket_index};
 use super::operator_settings::{ClusterMetadata, InstanceOverride, OperatorSettings, ServiceMetadata};
 use super::registry::Registry;
 use super::service::StoredInstance;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// The current value of one item of the replicated state; `None` if it was deleted. Applying a value is idempotent, so
 /// a caller may safely repeat it.
@@ -91,14 +91,14 @@ impl Registry {
         persistent: Option<StoredInstance>,
     ) {
         if persistent.is_some() || self.services.contains_key(service) {
-            self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
+            self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
                 entry.persistent = persistent;
             });
         }
     }
 
     /// Sets the settings of a service; `None` removes them.
-    pub fn set_service(&mut self, now_ms: u64, service: &ServiceKey, set: Option<ServiceMetadata>) {
+    pub fn set_service_settings(&mut self, now_ms: u64, service: &ServiceKey, set: Option<ServiceMetadata>) {
         if set.is_none()
             && let Some(service) = self.services.get_mut(service)
         {
@@ -113,7 +113,7 @@ impl Registry {
     }
 
     /// Sets the settings of a cluster; `None` removes them.
-    pub fn set_cluster(
+    pub fn set_cluster_settings(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -157,21 +157,21 @@ impl Registry {
     ) {
         if change(&mut self.service_mut(now_ms, key).overlay) {
             self.update_index(key);
-            self.notify_changed(now_ms, key, Stamp::default());
+            self.notify_changed(now_ms, key, Timestamp::default());
         }
     }
 
     /// Applies one value of the replicated state.
-    pub fn apply_replicated(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
+    pub fn apply_replicated_value(&mut self, now_ms: u64, change: &ReplicatedNamingValue) {
         match change {
             ReplicatedNamingValue::Service { service, value } => {
-                self.set_service(now_ms, service, value.clone())
+                self.set_service_settings(now_ms, service, value.clone())
             }
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
                 value,
-            } => self.set_cluster(now_ms, service, cluster, value.clone()),
+            } => self.set_cluster_settings(now_ms, service, cluster, value.clone()),
             ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
@@ -181,7 +181,7 @@ impl Registry {
                 service,
                 endpoint,
                 value,
-            } => self.set_synced_instance(now_ms, service, endpoint, value.clone()),
+            } => self.set_mirrored_instance(now_ms, service, endpoint, value.clone()),
             ReplicatedNamingValue::Override {
                 service,
                 endpoint,
@@ -192,7 +192,7 @@ impl Registry {
 
     /// Replaces everything that came from the replicated state. Values that are not in `rows` are removed. Readers see
     /// no change in services whose values stay the same.
-    pub fn replace_replicated(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
+    pub fn replace_replicated_values(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         for (bucket, rows) in ReplicatedNamingValue::group_by_bucket(rows)
             .into_iter()
             .enumerate()
@@ -201,7 +201,7 @@ impl Registry {
         }
     }
 
-    /// Like [`Registry::replace_replicated`], for one service bucket of
+    /// Like [`Registry::replace_replicated_values`], for one service bucket of
     /// [`ReplicatedNamingValue::group_by_bucket`].
     fn replace_replicated_bucket(&mut self, now_ms: u64, bucket: usize, rows: Vec<ReplicatedNamingValue>) {
         let mut gone = self.replicated_keys(bucket);
@@ -216,17 +216,17 @@ impl Registry {
                 } => {
                     let health = |registry: &Registry| Some(registry.instance(service, endpoint)?.healthy);
                     let before = health(self);
-                    self.apply_replicated(now_ms, &row);
+                    self.apply_replicated_value(now_ms, &row);
                     if health(self) != before {
                         // The health changed at an unknown time.
                         self.clear_health_change_time(service, endpoint);
                     }
                 }
-                _ => self.apply_replicated(now_ms, &row),
+                _ => self.apply_replicated_value(now_ms, &row),
             }
         }
         for place in gone {
-            self.apply_replicated(now_ms, &place.into_deletion());
+            self.apply_replicated_value(now_ms, &place.into_deletion());
         }
     }
 
@@ -346,7 +346,7 @@ impl ReplicatedNamingValue {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::{Filter, Instance, Origin, StampClock};
+    use crate::naming::{Filter, Instance, Origin, TimestampClock};
 
     fn service(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
@@ -410,7 +410,7 @@ mod tests {
 
     fn registry() -> Registry {
         let me = Origin { node: 1, boot: 1 };
-        Registry::new(me, StampClock::new(1_000, 0))
+        Registry::new(me, TimestampClock::new(1_000, 0))
     }
 
     #[test]
@@ -424,10 +424,10 @@ mod tests {
             instance(2, true),
             weight_override(2, 4.0),
         ] {
-            registry.apply_replicated(0, &change);
+            registry.apply_replicated_value(0, &change);
         }
         assert_eq!(hosts(&registry), [(1, 1.0, true), (2, 4.0, true)]);
-        registry.replace_replicated(1, vec![settings("s"), instance(2, false), instance(3, true)]);
+        registry.replace_replicated_values(1, vec![settings("s"), instance(2, false), instance(3, true)]);
         assert_eq!(hosts(&registry), [(2, 1.0, false), (3, 1.0, true)]);
         let overlay = registry.operator_settings(&service("s")).expect("known");
         assert!(overlay.clusters.is_empty() && overlay.instances.is_empty());
@@ -438,9 +438,9 @@ mod tests {
             Some(None)
         );
         drop(registry.take_events());
-        registry.replace_replicated(2, vec![settings("s"), instance(2, false), instance(3, true)]);
+        registry.replace_replicated_values(2, vec![settings("s"), instance(2, false), instance(3, true)]);
         assert_eq!(registry.take_events(), [], "the same again is not a change");
-        registry.replace_replicated(3, Vec::new());
+        registry.replace_replicated_values(3, Vec::new());
         assert_eq!(hosts(&registry), []);
     }
 }

@@ -10,8 +10,8 @@ use super::instance::Instance;
 use super::operator_settings::OperatorSettings;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Kind;
-use super::stamp::Stamp;
-use super::synced_instances::merge_with_synced_instance;
+use super::stamp::Timestamp;
+use super::synced_instances::merge_with_mirrored_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -52,7 +52,7 @@ pub(crate) struct Entry {
 impl Entry {
     /// Returns the winning record: the one with the highest rank.
     pub(super) fn winning_record(&self) -> Option<&Record> {
-        self.records.iter().max_by_key(|record| record.rank())
+        self.records.iter().max_by_key(|record| record.precedence_key())
     }
 
     /// The instance record of an origin node with this owner.
@@ -79,7 +79,7 @@ impl Entry {
     }
 
     /// The highest timestamp of all records of the instance.
-    pub(super) fn highest_stamp(&self) -> Stamp {
+    pub(super) fn highest_timestamp(&self) -> Timestamp {
         let stamps = self.records.iter().map(|record| record.stamp);
         stamps.max().unwrap_or_default()
     }
@@ -106,11 +106,11 @@ pub(super) struct EditOutcome {
 pub(super) struct Service {
     pub(super) key: ServiceKey,
     /// Logical timestamp of the service, called `lastRefTime` in Nacos. It increases with every visible change.
-    pub(super) stamp: Stamp,
+    pub(super) stamp: Timestamp,
     /// The timestamp of the last visible change. `stamp` may have been raised since then without a visible
     /// change.
-    pub(super) content_stamp: Stamp,
-    /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
+    pub(super) content_timestamp: Timestamp,
+    /// True if the service is in the list for [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, Entry>,
     /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
@@ -125,11 +125,11 @@ pub(super) struct Service {
 }
 
 impl Service {
-    pub(super) fn new(key: ServiceKey, now_ms: u64, stamp: Stamp) -> Service {
+    pub(super) fn new(key: ServiceKey, now_ms: u64, stamp: Timestamp) -> Service {
         Service {
             key,
             stamp,
-            content_stamp: stamp,
+            content_timestamp: stamp,
             is_restamped: false,
             entries: BTreeMap::new(),
             live: 0,
@@ -243,7 +243,7 @@ fn build_instance_view(
 ) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
         Some(RecordBody::Live { instance, healthy }) => (
-            merge_with_synced_instance(instance, entry.copy.as_deref()),
+            merge_with_mirrored_instance(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,

@@ -134,7 +134,7 @@ impl Hasher for ChainedHasher {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::Stamp;
+    use crate::naming::Timestamp;
 
     fn key(number: usize) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", &format!("s{number:05}"))
@@ -145,7 +145,7 @@ mod tests {
         let mut services = ServiceTable::default();
         for number in 0..10_000 {
             let key = key(number);
-            services.get_or_insert(&key, || Service::new(key.clone(), 0, Stamp::default()));
+            services.get_or_insert(&key, || Service::new(key.clone(), 0, Timestamp::default()));
         }
         let names: Vec<_> = services.names().iter().cloned().collect();
         assert_eq!(names, (0..10_000).map(key).collect::<Vec<_>>());

@@ -15,7 +15,7 @@
 /// one instance, the higher one is later, regardless of which nodes allocated them. Service timestamps are
 /// never compared with instance timestamps, because they come from different clocks.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
-pub struct Stamp(pub u64);
+pub struct Timestamp(pub u64);
 
 /// A logical clock that allocates timestamps. It starts at the wall clock, or above the highest timestamp
 /// that an earlier run of this node may have allocated, and advances with the monotonic clock. A higher
@@ -23,34 +23,34 @@ pub struct Stamp(pub u64);
 /// timestamps above those that a failed peer sent to subscribers, which ignore a list whose timestamp is not
 /// higher than the last one.
 #[derive(Clone, Debug)]
-pub struct StampClock {
+pub struct TimestampClock {
     /// The timestamp at the monotonic time 0.
     base: u64,
 }
 
-impl StampClock {
+impl TimestampClock {
     /// Creates a clock that reads `floor` at the monotonic time `now_ms`. `floor` is the maximum of the wall
     /// clock (Unix time in milliseconds) and the highest timestamp of earlier runs.
-    pub fn new(floor: u64, now_ms: u64) -> StampClock {
-        StampClock {
+    pub fn new(floor: u64, now_ms: u64) -> TimestampClock {
+        TimestampClock {
             base: floor.saturating_sub(now_ms),
         }
     }
 
     /// Returns the current logical time.
-    pub fn now(&self, now_ms: u64) -> Stamp {
-        Stamp(self.base.saturating_add(now_ms))
+    pub fn now(&self, now_ms: u64) -> Timestamp {
+        Timestamp(self.base.saturating_add(now_ms))
     }
 
     /// Allocates a timestamp that is above `last` and not below the current time.
-    pub fn next_stamp(&mut self, now_ms: u64, last: Stamp) -> Stamp {
-        let stamp = self.now(now_ms).max(Stamp(last.0.saturating_add(1)));
+    pub fn next_timestamp(&mut self, now_ms: u64, last: Timestamp) -> Timestamp {
+        let stamp = self.now(now_ms).max(Timestamp(last.0.saturating_add(1)));
         self.observe(now_ms, stamp);
         stamp
     }
 
     /// Advances the clock to an observed timestamp, so that no lower timestamp is allocated afterwards.
-    pub fn observe(&mut self, now_ms: u64, heard: Stamp) {
+    pub fn observe(&mut self, now_ms: u64, heard: Timestamp) {
         self.base = self.base.max(heard.0.saturating_sub(now_ms));
     }
 }
@@ -59,14 +59,14 @@ impl StampClock {
 #[derive(Clone, Debug)]
 pub struct Clocks {
     /// Timestamps of services, which readers and subscribers receive.
-    pub lists: StampClock,
+    pub lists: TimestampClock,
     /// Timestamps of records, which order the operations on an instance.
-    pub records: StampClock,
+    pub records: TimestampClock,
 }
 
 /// Starts both logical clocks (for instance lists and for client operations) at the same time.
-impl From<StampClock> for Clocks {
-    fn from(clock: StampClock) -> Clocks {
+impl From<TimestampClock> for Clocks {
+    fn from(clock: TimestampClock) -> Clocks {
         Clocks {
             lists: clock.clone(),
             records: clock,
@@ -94,10 +94,10 @@ impl Clocks {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct LogicalTimes {
     /// Time of the clock for instance lists; see [`Clocks::lists`].
-    pub lists: Stamp,
+    pub lists: Timestamp,
     /// Time of the clock for client operations; see [`Clocks::records`]. 0 if the sender runs a version with a single
     /// clock.
-    pub records: Stamp,
+    pub records: Timestamp,
 }
 
 #[cfg(test)]
@@ -105,15 +105,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn stamps_increase_regardless_of_observed_values() {
-        let mut clock = StampClock::new(1_000, 50);
-        assert_eq!(clock.now(50), Stamp(1_000));
-        assert_eq!(clock.next_stamp(60, Stamp(0)), Stamp(1_010));
-        assert_eq!(clock.next_stamp(60, Stamp(1_010)), Stamp(1_011));
-        clock.observe(61, Stamp(5_000));
-        assert_eq!(clock.next_stamp(61, Stamp(0)), Stamp(5_000));
-        assert_eq!(clock.next_stamp(61, Stamp(5_000)), Stamp(5_001));
-        clock.observe(62, Stamp(3));
-        assert_eq!(clock.now(62), Stamp(5_002), "never back");
+    fn timestamps_increase_regardless_of_observed_values() {
+        let mut clock = TimestampClock::new(1_000, 50);
+        assert_eq!(clock.now(50), Timestamp(1_000));
+        assert_eq!(clock.next_timestamp(60, Timestamp(0)), Timestamp(1_010));
+        assert_eq!(clock.next_timestamp(60, Timestamp(1_010)), Timestamp(1_011));
+        clock.observe(61, Timestamp(5_000));
+        assert_eq!(clock.next_timestamp(61, Timestamp(0)), Timestamp(5_000));
+        assert_eq!(clock.next_timestamp(61, Timestamp(5_000)), Timestamp(5_001));
+        clock.observe(62, Timestamp(3));
+        assert_eq!(clock.now(62), Timestamp(5_002), "never back");
     }
 }

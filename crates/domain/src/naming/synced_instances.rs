@@ -11,7 +11,7 @@ use super::operator_settings::InstanceOverride;
 use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::StoredInstance;
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// The local instances of a service as registered, grouped by source.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -36,7 +36,7 @@ impl LocalInstances {
     }
 
     /// The persistent instance at an endpoint, with its operator overrides applied.
-    pub fn effective_persistent(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+    pub fn effective_persistent_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let stored = self.persistent.get(endpoint)?;
         Some(self.with_overrides(endpoint, &stored.instance))
     }
@@ -44,7 +44,7 @@ impl LocalInstances {
 
 /// Combines a client's instance with the instance synced from the remote registry at the same endpoint. An instance
 /// that is offline in the remote registry stays offline when its application migrates to this cluster.
-pub(crate) fn merge_with_synced_instance(
+pub(crate) fn merge_with_mirrored_instance(
     registered: &Arc<Instance>,
     copy: Option<&StoredInstance>,
 ) -> Arc<Instance> {
@@ -60,8 +60,8 @@ pub(crate) fn merge_with_synced_instance(
 
 impl Registry {
     /// Sets an instance synced from the remote registry; `None` removes it. If a client has registered the instance
-    /// locally, readers see the client's data, as adjusted by `merge_with_synced_instance`.
-    pub fn set_synced_instance(
+    /// locally, readers see the client's data, as adjusted by `merge_with_mirrored_instance`.
+    pub fn set_mirrored_instance(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -69,7 +69,7 @@ impl Registry {
         copy: Option<StoredInstance>,
     ) {
         if copy.is_some() || self.services.contains_key(service) {
-            self.edit_entry(now_ms, service, endpoint, Stamp::default(), |entry| {
+            self.edit_entry(now_ms, service, endpoint, Timestamp::default(), |entry| {
                 entry.copy = copy.map(Box::new);
             });
         }
@@ -102,8 +102,8 @@ impl Registry {
         sides
     }
 
-    /// The current value of [`LocalInstances::effective_persistent`] for one endpoint.
-    pub fn effective_persistent(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+    /// The current value of [`LocalInstances::effective_persistent_instance`] for one endpoint.
+    pub fn effective_persistent_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let service = self.services.get(service)?;
         let stored = service.entries.get(endpoint)?.persistent.as_ref()?;
         Some(match service.overlay.instances.get(endpoint) {
@@ -117,18 +117,18 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, StampClock};
+    use crate::naming::{Filter, Kind, Origin, Owner, RegistryEvent, TimestampClock};
 
     #[test]
     fn replacing_synced_instance_with_registration_emits_event() {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
         let copy = StoredInstance {
             instance: Arc::default(),
             healthy: true,
         };
-        registry.set_synced_instance(1, &service, &endpoint, Some(copy));
+        registry.set_mirrored_instance(1, &service, &endpoint, Some(copy));
         drop(registry.take_events());
         let same = Instance::default();
         let output = registry.register(2, &Owner::Heartbeats, &service, &endpoint, same, true);
@@ -141,7 +141,7 @@ mod tests {
     #[test]
     fn client_registration_always_hides_synced_instance() {
         let me = Origin { node: 1, boot: 1 };
-        let mut registry = Registry::new(me, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(me, TimestampClock::new(1_000, 0));
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
         let endpoint = Endpoint::new("10.0.0.1", 80, "");
         let weighing = |weight| Instance {
@@ -159,21 +159,21 @@ mod tests {
                 .map(|(_, seen)| (seen.instance.weight, seen.ephemeral))
                 .collect::<Vec<_>>()
         };
-        registry.set_synced_instance(1, &service, &endpoint, Some(copy(2.0)));
+        registry.set_mirrored_instance(1, &service, &endpoint, Some(copy(2.0)));
         assert_eq!(seen(&registry), [(2.0, true)]);
         assert_eq!(registry.service_kind(&service), Some(Kind::Ephemeral));
         let output = registry.register(2, &Owner::Heartbeats, &service, &endpoint, weighing(3.0), true);
         assert_eq!(output, Ok(()));
-        registry.set_synced_instance(3, &service, &endpoint, Some(copy(4.0)));
+        registry.set_mirrored_instance(3, &service, &endpoint, Some(copy(4.0)));
         assert_eq!(seen(&registry), [(3.0, true)], "the copy is newer and loses");
-        registry.set_synced_instance(3, &service, &endpoint, Some(copy(0.0)));
+        registry.set_mirrored_instance(3, &service, &endpoint, Some(copy(0.0)));
         assert_eq!(seen(&registry), [(0.0, true)], "unless it gets no traffic there");
-        registry.set_synced_instance(3, &service, &endpoint, Some(copy(4.0)));
+        registry.set_mirrored_instance(3, &service, &endpoint, Some(copy(4.0)));
         let sides = registry.local_instances(&service);
         assert_eq!((sides.clients.len(), sides.copies.len()), (1, 1));
         registry.deregister(4, &service, &endpoint);
         assert_eq!(seen(&registry), [(4.0, true)], "it is still registered there");
-        registry.set_synced_instance(5, &service, &endpoint, None);
+        registry.set_mirrored_instance(5, &service, &endpoint, None);
         assert_eq!(seen(&registry), []);
     }
 }

@@ -12,7 +12,7 @@ const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };
 const PEER_ORIGIN: Origin = Origin { node: 2, boot: 1 };
 
 fn registry(me: Origin) -> Registry {
-    Registry::new(me, StampClock::new(1_000_000, 0))
+    Registry::new(me, TimestampClock::new(1_000_000, 0))
 }
 
 fn service(name: &str) -> ServiceKey {
@@ -68,7 +68,7 @@ fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
         sent = true;
     }
     if sent {
-        assert_eq!(to.origin_digest(from.local_origin()), Some(from.own_digest()));
+        assert_eq!(to.origin_digest(from.local_origin()), Some(from.local_records_digest()));
     }
     sent
 }
@@ -153,7 +153,7 @@ fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
 }
 
 /// Returns, for each service that has lost its last instance, whether that instance was deregistered.
-fn take_vanished_event_flags(registry: &mut Registry) -> Vec<bool> {
+fn take_last_instance_deregistered_flags(registry: &mut Registry) -> Vec<bool> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
@@ -170,8 +170,8 @@ fn every_node_knows_if_last_instance_was_deregistered() {
         change(&mut one);
         replicate_changes(now_ms, &one, &mut other);
         [
-            take_vanished_event_flags(&mut one),
-            take_vanished_event_flags(&mut other),
+            take_last_instance_deregistered_flags(&mut one),
+            take_last_instance_deregistered_flags(&mut other),
         ]
     };
     let on_both = |events: &[bool]| [events.to_vec(), events.to_vec()];
@@ -206,26 +206,26 @@ fn every_node_knows_if_last_instance_was_deregistered() {
 }
 
 /// Returns the timestamp of the instance list that readers of a service get.
-fn stamp(registry: &Registry, name: &str) -> Stamp {
-    let version = registry.service_stamps(&service(name));
+fn stamp(registry: &Registry, name: &str) -> Timestamp {
+    let version = registry.service_timestamps(&service(name));
     version.expect("a service that is known").1
 }
 
 #[test]
-fn service_stamp_increases_with_every_change() {
+fn service_timestamp_increases_with_every_change() {
     let mut registry = registry(LOCAL_ORIGIN);
-    let mut last = Stamp::default();
+    let mut last = Timestamp::default();
     for round in 0..50 {
         register(&mut registry, 0, &Owner::Heartbeats, "s", round);
         let stamp = stamp(&registry, "s");
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
     }
-    assert!(registry.raise_stamp(0, &service("s")) > last);
+    assert!(registry.raise_timestamp(0, &service("s")) > last);
 }
 
 #[test]
-fn receiver_of_change_has_higher_stamp_than_sender() {
+fn receiver_of_change_has_higher_timestamp_than_sender() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut b, 0, &Owner::Heartbeats, "s", 2);
     register(&mut a, 9, &Owner::Heartbeats, "s", 1);
@@ -255,7 +255,7 @@ fn two_connections_may_own_one_instance() {
     assert_eq!(visible_instances(&registry, "s"), []);
 }
 
-fn hidden_connections(registry: &mut Registry) -> Vec<String> {
+fn connections_hidden_by_tombstone(registry: &mut Registry) -> Vec<String> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
@@ -286,19 +286,19 @@ fn grpc_deregistration_affects_own_connection_and_probes_others() {
     registry.take_events();
     registry.deregister_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
-    assert_eq!(hidden_connections(&mut registry), ["old"]);
+    assert_eq!(connections_hidden_by_tombstone(&mut registry), ["old"]);
     // The connection has already deregistered its only instance, so nothing changes.
     registry.deregister_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
     registry.deregister_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(
         (
             visible_instances(&registry, "s"),
-            hidden_connections(&mut registry)
+            connections_hidden_by_tombstone(&mut registry)
         ),
         (vec![], vec![])
     );
     assert_eq!(
-        registry.own_record_count(),
+        registry.local_record_count(),
         1,
         "a tombstone: another node's word may be on its way"
     );
@@ -317,7 +317,7 @@ fn grpc_deregistration_hides_only_older_remote_connections() {
     replicate_changes(3, &b, &mut c);
     a.deregister_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&a, "s"), [(1, true)]);
-    assert_eq!(a.own_record_count(), 0);
+    assert_eq!(a.local_record_count(), 0);
     // The client has moved to another node, but its first node was killed before it could send a change, so
     // its replicated record must be hidden.
     b.deregister_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
@@ -338,7 +338,7 @@ fn new_connection_can_deregister_instance_of_lost_connection() {
     a.take_events();
     replicate_changes(3, &b, &mut a);
     assert_eq!(
-        (visible_instances(&a, "s"), hidden_connections(&mut a)),
+        (visible_instances(&a, "s"), connections_hidden_by_tombstone(&mut a)),
         (vec![], vec!["lost".to_owned()])
     );
     a.reregister_hidden_instances(4, &"lost".into());
@@ -450,7 +450,7 @@ fn nodes_converge_and_latest_operation_wins() {
         assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     }
     assert_eq!(
-        a.own_digest().bucket_checksums().iter().sum::<u64>(),
+        a.local_records_digest().bucket_checksums().iter().sum::<u64>(),
         0,
         "nothing of a's own is left"
     );
@@ -497,14 +497,14 @@ fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
         "a removal behind it was forgotten"
     );
     let differing = a
-        .own_digest()
+        .local_records_digest()
         .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().bucket_checksums());
     assert_eq!(differing, [bucket_index(&service("s"))]);
     for bucket in differing {
         copy_bucket(2, &a, &mut b, bucket);
     }
     b.finish_full_sync(LOCAL_ORIGIN, a.newest_revision());
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN).unwrap(), a.own_digest());
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN).unwrap(), a.local_records_digest());
     assert_eq!(visible_instances(&b, "s"), [(1, true), (3, true)]);
     gap.origin = PEER_ORIGIN;
     assert_eq!(b.apply_batch(0, gap), Err(BatchRejected::Own));
@@ -536,10 +536,10 @@ fn dropping_records_of_peer_leaves_no_state() {
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
-    b.drop_origin(2, LOCAL_ORIGIN);
+    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
+    b.drop_records_of_origin(2, LOCAL_ORIGIN);
     assert_eq!(visible_instances(&b, "s"), [(2, true)]);
-    assert_eq!(b.origins().count(), 0);
+    assert_eq!(b.replicated_origins().count(), 0);
 }
 
 #[test]
@@ -596,17 +596,17 @@ fn protection_threshold_reports_all_instances_healthy() {
         protect_threshold,
         ..ServiceMetadata::default()
     };
-    registry.set_service(1, &service("s"), Some(set(0.25)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.25)));
     let view = registry.view(&service("s"), &Filter::default()).unwrap();
     assert!(view.reach_protection && view.hosts.iter().all(|(_, seen)| seen.healthy));
-    registry.set_service(1, &service("s"), Some(set(0.2)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.2)));
     assert!(
         !registry
             .view(&service("s"), &Filter::default())
             .unwrap()
             .reach_protection
     );
-    registry.set_service(1, &service("s"), Some(set(0.0)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.0)));
     let healthy_only = Filter {
         healthy_only: true,
         ..Filter::default()

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::model::Endpoint;
 
 use super::service::{InstanceView, Service};
-use super::stamp::Stamp;
+use super::stamp::Timestamp;
 
 /// Selects the instances that a reader requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -34,7 +34,7 @@ impl Filter {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
     /// Logical timestamp of the instance list, called `lastRefTime` in Nacos.
-    pub stamp: Stamp,
+    pub stamp: Timestamp,
     /// The instances, sorted by endpoint.
     pub hosts: Vec<(Endpoint, InstanceView)>,
     /// True if the protection threshold was reached and all instances are therefore shown as healthy.
@@ -69,7 +69,7 @@ impl Service {
 /// Filtering and rendering cost a hundred times as much, and can then be done without access to the registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceSnapshot {
-    stamp: Stamp,
+    stamp: Timestamp,
     /// The instances, sorted by endpoint.
     hosts: Vec<(Endpoint, InstanceView)>,
     threshold: f64,
@@ -102,7 +102,7 @@ impl ServiceSnapshot {
 }
 
 fn apply_protection_threshold(
-    stamp: Stamp,
+    stamp: Timestamp,
     threshold: f64,
     mut hosts: Vec<(Endpoint, InstanceView)>,
 ) -> View {

@@ -39,7 +39,7 @@ impl Limit {
     /// # Errors
     /// A message for the operator that describes the problem.
     pub fn check(&self) -> Result<(), &'static str> {
-        self.network()?;
+        self.parse_subnet()?;
         if self.address.is_empty() && self.user.is_empty() {
             return Err("a client limit requires an address or a user");
         }
@@ -57,7 +57,7 @@ impl Limit {
 
     /// A warning if the user of this client limit does not exist or is an administrator. The limit then has
     /// no effect.
-    pub fn warning(&self, directory: &Directory) -> Option<&'static str> {
+    pub fn no_effect_warning(&self, directory: &Directory) -> Option<&'static str> {
         let user = self.user.as_str();
         let is_token = directory
             .token(user)
@@ -83,7 +83,7 @@ impl Limit {
         self.until_ms.is_some_and(|until_ms| until_ms <= wall_ms)
     }
 
-    pub(super) fn network(&self) -> Result<Option<Subnet>, &'static str> {
+    pub(super) fn parse_subnet(&self) -> Result<Option<Subnet>, &'static str> {
         let address = Some(&self.address).filter(|address| !address.is_empty());
         let network = address.map(|address| address.parse()).transpose();
         network.map_err(

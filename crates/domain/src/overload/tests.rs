@@ -340,7 +340,7 @@ fn no_client_starves() {
                 }
                 verdict => {
                     served[number as usize] = now;
-                    gate.charge(request.client, 1 << rng.random_range(0..4), now);
+                    gate.charge_extra_cost(request.client, 1 << rng.random_range(0..4), now);
                     if let AdmissionDecision::Wait(wait, _) = verdict {
                         wait
                     } else {

@@ -132,7 +132,7 @@ impl ProposedChange {
     }
 
     /// The key of the prompt or skill; `None` for a config.
-    pub fn resource(&self) -> Option<Key> {
+    pub fn ai_resource_key(&self) -> Option<Key> {
         let kind = self.resource_revision.and(Kind::parse(&self.group_name))?;
         Some(Key {
             kind,
@@ -143,16 +143,16 @@ impl ProposedChange {
 
     /// Calls `ask` with the resource that permissions are checked against.
     pub fn with_permission_resource<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
-        match (self.resource(), &self.subject) {
-            (Some(key), _) => ask(&Resource::ai(&key.namespace, Some(&key.name))),
-            (None, Some(name)) => ask(&Resource::ai(&self.namespace(), Some(name))),
+        match (self.ai_resource_key(), &self.subject) {
+            (Some(key), _) => ask(&Resource::for_ai_resource(&key.namespace, Some(&key.name))),
+            (None, Some(name)) => ask(&Resource::for_ai_resource(&self.namespace(), Some(name))),
             (None, None) => ask(&Resource::config(&self.key())),
         }
     }
 
     /// Number of approvals that this proposed change requires.
     pub(super) fn required_approvals(&self, rules: &Rules) -> u32 {
-        match self.resource() {
+        match self.ai_resource_key() {
             Some(key) => rules.required_approvals_for_resource(&key),
             None => rules.required_approvals(&self.key()),
         }

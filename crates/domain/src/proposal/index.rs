@@ -65,7 +65,7 @@ impl ProposalIndex {
     ///
     /// # Errors
     /// A limit is reached.
-    pub fn check_open_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
+    pub fn check_open_proposal_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
         let open = self.counts_by_author(|known| known.is_open);
         let Some(account) = account else {
             let has_room = open.values().sum::<usize>() < OPEN_PROPOSALS_MAX;
@@ -154,10 +154,10 @@ mod tests {
             record_proposal(&mut open, id, "job", ProposalStatus::Open, 0);
             record_proposal(&mut ended, id, "job", ProposalStatus::Withdrawn, 0);
         }
-        assert_eq!(open.check_open_limit("ann", None), Err(ProposalError::TooMany));
-        assert_eq!(open.check_open_limit("ann", Some(7)), Ok(()));
+        assert_eq!(open.check_open_proposal_limit("ann", None), Err(ProposalError::TooMany));
+        assert_eq!(open.check_open_proposal_limit("ann", Some(7)), Ok(()));
         assert_eq!(
-            open.check_open_limit("job", Some(0)),
+            open.check_open_proposal_limit("job", Some(0)),
             Err(ProposalError::TooManyOwn)
         );
         for id in 1..=1_000 {
@@ -170,7 +170,7 @@ mod tests {
             );
         }
         assert_eq!(
-            open.check_open_limit("ann", Some(7)),
+            open.check_open_proposal_limit("ann", Some(7)),
             Err(ProposalError::TooManyOpen)
         );
         assert_eq!(ended.next_to_evict(1_000, false), Some(0));

@@ -103,7 +103,7 @@ impl ResourceView {
             own.any(|(label, version)| other_labels.get(label) != Some(version))
                 || other.and_then(|other| other.version(&one.version)) != Some(*one)
         };
-        let latest = resource.latest();
+        let latest = resource.latest_version();
         let others = versions
             .iter()
             .rev()

@@ -95,11 +95,11 @@ impl RulesPreview {
             let [group, name] = [&rule.group_name, &rule.data_id]
                 .map(|text| if text.is_empty() { "*" } else { text.as_str() });
             let target = match rule.covers_resources {
-                true => Resource::ai(namespace, Some(name)),
+                true => Resource::for_ai_resource(namespace, Some(name)),
                 false => Resource {
                     group: Some(group),
                     name: Some(name),
-                    ..Resource::all(access::Kind::Config, namespace.as_str())
+                    ..Resource::all_in_namespace(access::Kind::Config, namespace.as_str())
                 },
             };
             let found =
@@ -221,7 +221,7 @@ impl Rules {
     }
 
     /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn is_replacement_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
+    pub fn are_new_rules_at_least_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
         self.required_approvals_for_rule_change(namespace, wanted) == 0
     }
 

@@ -18,22 +18,22 @@ use proposal::{
     record_credential_change,
 };
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
-use storage::{SecretHashBuilder, StorageError, Tables, TablesBatch};
+use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
 use super::command::{Author, Command, CommandError, Envelope};
 use super::dedup::DedupResult;
 use super::digest::Digest;
-use super::digest_history::DigestPoint;
+use super::digest_history::DigestAtIndex;
 use super::event::Event;
-use super::history_heads::{self, HeadChange};
+use super::history_heads::{self, HistoryRangeChange};
 use super::outcome::{InvalidCommand, Outcome};
-use super::rows::{self, HistoryHead, RowError};
+use super::rows::{self, HistoryRowRange, RowError};
 use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
 use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
-use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
+use crate::config::change::{self, ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
 use crate::config::{
     Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, ConfigVersionMd5s, Entry, GrayVersions,
     HistoryId, Operation, Publish, Removal,
@@ -53,7 +53,7 @@ pub(super) use crate::config::POSITION_BITS;
 /// Result of applying a range of log entries.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[must_use]
-pub struct AppliedRange {
+pub struct AppliedEntries {
     /// The result of each command, in log order. Entries without a command have none.
     pub applied: Vec<AppliedCommand>,
     /// The events in log order. Readers can already see the changes that the events report.
@@ -133,9 +133,9 @@ struct PendingChanges {
     batch: TablesBatch,
     /// The last log entry whose changes are included; `None` before the first entry.
     point: Option<LogBase>,
-    configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
-    grays: HashMap<ConfigKey, GrayVersions, SecretHashBuilder>,
-    heads: HashMap<ConfigKey, HeadChange, SecretHashBuilder>,
+    configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
+    grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
+    heads: HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
     /// The new registry sync task, if it has changed.
@@ -149,8 +149,8 @@ struct PendingChanges {
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// The state digest after each log entry of the range.
-    points: Vec<DigestPoint>,
-    done: AppliedRange,
+    points: Vec<DigestAtIndex>,
+    done: AppliedEntries,
 }
 
 impl PendingChanges {
@@ -171,7 +171,7 @@ impl PendingChanges {
             proposals_changed: false,
             release: 0,
             points: Vec::new(),
-            done: AppliedRange::default(),
+            done: AppliedEntries::default(),
         }
     }
 
@@ -200,17 +200,17 @@ impl State {
     ///
     /// # Panics
     /// When the entries do not continue the chain of checksums at the applied point.
-    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
+    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedEntries, ApplyError> {
         if self.failed {
             return Err(ApplyError::Stopped);
         }
-        let applied = self.apply_range(entries);
+        let applied = self.apply_entry_range(entries);
         self.failed = applied.is_err();
         applied
     }
 
-    fn apply_range(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
-        let mut done = AppliedRange::default();
+    fn apply_entry_range(&mut self, entries: &[LogEntry]) -> Result<AppliedEntries, ApplyError> {
+        let mut done = AppliedEntries::default();
         let mut pending = PendingChanges::new(&self.tables, self.digest);
         pending.reserve(entries);
         let mut last = self.applied;
@@ -241,7 +241,7 @@ impl State {
                 checksum: entry.checksum,
             };
             pending.point = Some(last);
-            pending.points.push(DigestPoint::new(last, pending.digest));
+            pending.points.push(DigestAtIndex::new(last, pending.digest));
         }
         self.commit(pending, &mut done)?;
         Ok(done)
@@ -270,7 +270,7 @@ impl State {
     fn apply_command(
         &mut self,
         pending: &mut PendingChanges,
-        done: &mut AppliedRange,
+        done: &mut AppliedEntries,
         entry: &LogEntry,
     ) -> Result<(), ApplyError> {
         let index = entry.index();
@@ -328,7 +328,7 @@ impl State {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
-                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.is_release() => 0,
+                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.gets_release_id() => 0,
                     // A release ID must be the index of an earlier log entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
@@ -364,7 +364,7 @@ impl State {
         let record = match audited {
             Some((author, (action, target))) => {
                 let target = audit_target::audit_target(pending, &command)?.unwrap_or(target);
-                let mut record = audit::command_record(action, target, author.clone());
+                let mut record = audit::command_audit_record(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency_reason(author);
                 }
@@ -436,8 +436,8 @@ impl State {
                 retained,
             } => self.trim_history(pending, before_ms, rows_max, retained),
             Command::RaiseFeatureLevel(level) => self.raise_feature_level(pending, level, index),
-            Command::Naming(command) => self.execute_naming(pending, command, index),
-            Command::Access(edit) => self.edit_access(pending, &edit, index),
+            Command::Naming(command) => self.execute_naming_command(pending, command, index),
+            Command::Access(edit) => self.apply_access_control_edit(pending, &edit, index),
             Command::Lock(edit) => Ok(Outcome::Lock(self.edit_lock(pending, *edit, index)?)),
             Command::Follow(edit) => self.apply_sync_edit(pending, *edit, index),
             Command::TrimAudit { before_ms, rows_max } => self.trim_audit(pending, before_ms, rows_max),
@@ -451,7 +451,7 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &publish.key);
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
@@ -467,7 +467,7 @@ impl State {
             _ => Outcome::ConfigUpdated(id),
         };
         if !publish.imported_history.is_empty()
-            && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None))
+            && matches!((&edit.after, &formal), (VersionsAfterChange::Formal(_), None))
         {
             // IDs ascend within a history, so the row of this change comes last.
             edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
@@ -491,7 +491,7 @@ impl State {
         publish: &Publish,
         index: Index,
     ) -> Result<(), ApplyError> {
-        let mut head = self.history_head(pending, &publish.key, None)?;
+        let mut head = self.history_row_range(pending, &publish.key, None)?;
         if !head.now.is_empty() {
             return Ok(());
         }
@@ -519,7 +519,7 @@ impl State {
         position: u64,
     ) -> Result<bool, ApplyError> {
         let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &removal.key);
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays: &grays,
             stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
@@ -601,7 +601,7 @@ impl State {
     ) -> Result<(), ApplyError> {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
-        let mut head = self.history_head(pending, &key, formal.as_deref())?;
+        let mut head = self.history_row_range(pending, &key, formal.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         self.trim_from.rewind_to_day(day);
         if audit::is_config_change_audited(&edit, formal.as_deref(), &grays, self.level) {
@@ -610,24 +610,24 @@ impl State {
             self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);
-        pending.digest -= replaced_digest(&edit.after, formal.as_deref(), &grays);
+        pending.digest -= replaced_version_digest(&edit.after, formal.as_deref(), &grays);
         let formal = formal.map(|entry| entry.md5);
         let before = ConfigVersionMd5s { formal, grays };
         let mut after = before.clone();
         match edit.after {
-            VersionsAfter::Formal(detail) => {
+            VersionsAfterChange::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
                 let row = rows::encode_config(&detail);
                 rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
-            VersionsAfter::NoFormal => {
+            VersionsAfterChange::NoFormal => {
                 after.formal = None;
                 pending.batch.delete(rows::CONFIGS, key.as_bytes());
                 pending.configs.insert(key.clone(), None);
             }
-            VersionsAfter::Gray(variant, all) => {
+            VersionsAfterChange::Gray(variant, all) => {
                 pending.digest += Digest::of_gray_version(&variant);
                 pending.batch.put(
                     rows::GRAY_VERSIONS,
@@ -637,7 +637,7 @@ impl State {
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
-            VersionsAfter::NoGray(name, all) => {
+            VersionsAfterChange::NoGray(name, all) => {
                 pending
                     .batch
                     .delete(rows::GRAY_VERSIONS, &rows::gray_key(&key, &name));
@@ -658,29 +658,29 @@ impl State {
 
     /// Returns the row range of a config's history, including changes made by the log entries being applied.
     /// `formal` is the current stable version of the config.
-    fn history_head(
+    fn history_row_range(
         &self,
         pending: &PendingChanges,
         key: &ConfigKey,
         formal: Option<&Entry>,
-    ) -> Result<HeadChange, ApplyError> {
+    ) -> Result<HistoryRangeChange, ApplyError> {
         if let Some(head) = pending.heads.get(key) {
             return Ok(*head);
         }
         let kept = match formal {
             Some(entry) => history_heads::unpack(entry.history),
             None if self.orphans.may_contain(key) => None,
-            None => Some(HistoryHead::default()),
+            None => Some(HistoryRowRange::default()),
         };
         let head = match kept {
             Some(head) => head,
-            None => history_heads::look_up_head(
+            None => history_heads::look_up_history_range(
                 &self.tables,
                 key,
                 super::is_sole_voter(self.membership.as_ref()),
             )?,
         };
-        Ok(HeadChange::new(head, formal.is_some()))
+        Ok(HistoryRangeChange::new(head, formal.is_some()))
     }
 
     fn access_revision(&self, pending: &PendingChanges) -> u64 {
@@ -690,7 +690,7 @@ impl State {
             .map_or_else(|| self.reader.access_revision(), Directory::revision)
     }
 
-    fn edit_access(
+    fn apply_access_control_edit(
         &self,
         pending: &mut PendingChanges,
         edit: &AccessEdit,
@@ -735,11 +735,11 @@ impl State {
             });
         }
         if level > self.level {
-            pending.digest -= Digest::of_level(self.level);
-            pending.digest += Digest::of_level(level);
+            pending.digest -= Digest::of_feature_level(self.level);
+            pending.digest += Digest::of_feature_level(level);
             self.level = level;
             let restored_ms =
-                rows::read_restored_ms(self.tables.get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?)?;
+                rows::read_restore_time_ms(self.tables.get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?)?;
             pending.batch.put(
                 rows::FEATURE_LEVEL,
                 rows::SINGLETON_KEY,
@@ -754,7 +754,7 @@ impl State {
     }
 
     /// Writes the pending changes, then makes them visible to readers.
-    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedRange) -> Result<(), ApplyError> {
+    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedEntries) -> Result<(), ApplyError> {
         let PendingChanges {
             tables: _,
             mut batch,
@@ -774,25 +774,25 @@ impl State {
             done: part,
         } = pending;
         let Some(point) = point else { return Ok(()) };
-        for (key, HeadChange { now, .. }) in &heads {
+        for (key, HistoryRangeChange { now, .. }) in &heads {
             if now.is_empty() {
-                batch.delete(rows::HISTORY_HEADS, key.as_bytes());
+                batch.delete(rows::HISTORY_RANGES, key.as_bytes());
             } else {
                 rows::put(
                     &mut batch,
-                    rows::HISTORY_HEADS,
+                    rows::HISTORY_RANGES,
                     key.as_bytes(),
-                    &rows::encode_history_head(*now),
+                    &rows::encode_history_row_range(*now),
                 );
             }
         }
         self.write_sessions(&mut batch);
-        self.audit.store(&mut batch);
+        self.audit.store_row_range(&mut batch);
         batch.commit(point)?;
         self.applied = point;
-        self.update_cached_heads(&heads, &mut configs);
+        self.update_cached_history_ranges(&heads, &mut configs);
         self.digest = digest;
-        self.reader.record_digest_points(points);
+        self.reader.record_digests(points);
         if let Some(sync_task) = sync_task {
             self.reader.set_sync_task(sync_task);
         }
@@ -815,10 +815,10 @@ impl State {
 
     /// Updates the cached row ranges of changed config histories. A range is cached with the stable version
     /// of its config, if there is one.
-    fn update_cached_heads(
+    fn update_cached_history_ranges(
         &mut self,
-        heads: &HashMap<ConfigKey, HeadChange, SecretHashBuilder>,
-        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
+        heads: &HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
+        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
     ) {
         for (key, change) in heads {
             let mark = history_heads::pack(change.now);
@@ -839,7 +839,7 @@ impl State {
     }
 
     fn write_sessions(&mut self, batch: &mut TablesBatch) {
-        let changes = self.sessions.take_changes();
+        let changes = self.sessions.take_dirty_rows();
         for node in changes.sessions {
             if let Some(session) = self.sessions.get(node) {
                 batch.put(
@@ -853,7 +853,7 @@ impl State {
             let outcomes = self
                 .sessions
                 .get(node)
-                .and_then(|session| rows::encode_outcome_block(session.block_outcomes(block)));
+                .and_then(|session| rows::encode_outcome_block(session.outcomes_in_block(block)));
             match outcomes {
                 Some(row) => rows::put(
                     batch,
@@ -867,7 +867,7 @@ impl State {
     }
 }
 
-impl HistoryHead {
+impl HistoryRowRange {
     pub(super) fn len(self) -> u64 {
         self.next - self.oldest
     }
@@ -879,9 +879,9 @@ impl HistoryHead {
     /// Resets the row range of an empty config history, which is not stored, so that its numbering restarts.
     /// The cached range must be reset immediately. Otherwise the next sequence number would depend on batch
     /// boundaries, and nodes would diverge.
-    fn normalized(self) -> HistoryHead {
+    fn reset_if_empty(self) -> HistoryRowRange {
         if self.is_empty() {
-            HistoryHead::default()
+            HistoryRowRange::default()
         } else {
             self
         }
@@ -892,7 +892,7 @@ impl HistoryHead {
 /// from another registry. Returns the day of the row.
 fn append_history(
     batch: &mut TablesBatch,
-    head: &mut HistoryHead,
+    head: &mut HistoryRowRange,
     row: &ConfigHistoryRow,
     is_own: bool,
     authorship: &Authorship,
@@ -914,7 +914,7 @@ fn append_history(
         &rows::encode_history_row(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
-        batch.put(rows::HISTORY_DAYS, &rows::day_key(day, key), []);
+        batch.put(rows::HISTORY_DAYS, &rows::history_day_key(day, key), []);
     }
     head.day = day;
     head.next += 1;
@@ -925,16 +925,16 @@ fn append_history(
         batch.delete(rows::HISTORY, &rows::history_key(key, head.oldest));
         head.oldest += 1;
     }
-    *head = head.normalized();
+    *head = head.reset_if_empty();
     day
 }
 
 /// Returns the lowest config or history ID that the log entry at `index` can allocate.
-pub fn first_id(index: Index) -> u64 {
+pub fn first_id_for_log_index(index: Index) -> u64 {
     index.0 << POSITION_BITS
 }
 
-pub(super) fn allocate_ids(index: Index, position: u64) -> ChangeIds {
+pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
     assert!(
         index.0 < 1 << (u64::BITS - POSITION_BITS),
         "the log index is too large for ID generation"
@@ -943,33 +943,33 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ChangeIds {
         position < 1 << POSITION_BITS,
         "one log entry allocated too many config or history IDs"
     );
-    let number = first_id(index) | position;
-    ChangeIds {
+    let number = first_id_for_log_index(index) | position;
+    ConfigAndHistoryIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
 }
 
 /// Returns the MD5s of the affected version before and after a change.
-fn changed_md5s(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
+fn changed_md5s(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
     let (old, new) = match after {
-        VersionsAfter::Formal(detail) => (formal, Some(detail.entry.md5)),
-        VersionsAfter::NoFormal => (formal, None),
-        VersionsAfter::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
-        VersionsAfter::NoGray(name, _) => (gray(name), None),
+        VersionsAfterChange::Formal(detail) => (formal, Some(detail.entry.md5)),
+        VersionsAfterChange::NoFormal => (formal, None),
+        VersionsAfterChange::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
+        VersionsAfterChange::NoGray(name, _) => (gray(name), None),
     };
     audit::Md5Change { old, new }
 }
 
 /// Digest of the version that a change replaces or removes; zero if there was none.
-fn replaced_digest(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
+fn replaced_version_digest(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
     let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
     let before = match after {
-        VersionsAfter::Formal(_) | VersionsAfter::NoFormal => formal.map(Digest::of_config),
-        VersionsAfter::Gray(variant, _) => gray(&variant.name),
-        VersionsAfter::NoGray(name, _) => gray(name),
+        VersionsAfterChange::Formal(_) | VersionsAfterChange::NoFormal => formal.map(Digest::of_config),
+        VersionsAfterChange::Gray(variant, _) => gray(&variant.name),
+        VersionsAfterChange::NoGray(name, _) => gray(name),
     };
     before.unwrap_or_default()
 }

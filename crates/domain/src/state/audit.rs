@@ -12,7 +12,7 @@ use super::rows;
 use crate::access::{DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
 use crate::ai::resource::AiResourceWrite;
-use crate::config::change::VersionsAfter;
+use crate::config::change::VersionsAfterChange;
 use crate::config::{
     ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
 };
@@ -78,7 +78,7 @@ impl Record {
 
     /// Parses the proposal ID that follows the first config name in an audit target. Also returns the text
     /// after the ID.
-    pub fn parse_proposal_number(target: &str) -> Option<(u64, &str)> {
+    pub fn parse_proposal_id(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
         Some((number.parse().ok()?, rest))
@@ -104,7 +104,7 @@ impl AuditLogState {
         AuditLogState { head: stored, stored }
     }
 
-    pub(super) fn head(&self) -> AuditRowRange {
+    pub(super) fn row_range(&self) -> AuditRowRange {
         self.head
     }
 
@@ -129,12 +129,12 @@ impl AuditLogState {
     }
 
     /// Writes the range of audit rows to the tables if it has changed since the last call.
-    pub(super) fn store(&mut self, batch: &mut TablesBatch) {
+    pub(super) fn store_row_range(&mut self, batch: &mut TablesBatch) {
         if self.head != self.stored {
             batch.put(
                 rows::audit::HEAD,
                 rows::SINGLETON_KEY,
-                rows::audit::encode_head(self.head),
+                rows::audit::encode_row_range(self.head),
             );
             self.stored = self.head;
         }
@@ -160,11 +160,11 @@ pub(super) fn is_config_change_audited(
         return Feature::AuditLog.is_enabled_at_level(level);
     }
     match &edit.after {
-        VersionsAfter::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
-        VersionsAfter::Gray(new, _) => grays
+        VersionsAfterChange::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
+        VersionsAfterChange::Gray(new, _) => grays
             .by_name(&new.name)
             .is_none_or(|old| old.attributes != new.attributes),
-        VersionsAfter::NoFormal | VersionsAfter::NoGray(..) => true,
+        VersionsAfterChange::NoFormal | VersionsAfterChange::NoGray(..) => true,
     }
 }
 
@@ -198,7 +198,7 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
 
 /// Builds the audit row for a command that changes no config, from the action and target given by
 /// [`describe_command`] and the author.
-pub(super) fn command_record(action: Action, target: String, author: Author) -> Record {
+pub(super) fn command_audit_record(action: Action, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
         user: author.user,
@@ -256,7 +256,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
             };
             let changes = match level {
                 level if Feature::AuditReasons.is_enabled_at_level(level) => {
-                    format!(" ({})", describe_patch(patch))
+                    format!(" ({})", describe_instance_patch(patch))
                 }
                 _ => String::new(),
             };
@@ -293,7 +293,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
 
 fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, String)> {
     if let Some(number) = name.strip_prefix(document::CLIENT_LIMIT_PREFIX) {
-        return Some(match limit_name(name, value) {
+        return Some(match describe_client_limit(name, value) {
             Some(named) => (Action::LimitAdd, named),
             None => (Action::LimitRemove, number.to_owned()),
         });
@@ -326,7 +326,7 @@ pub(super) fn webhook_name(value: &str) -> Option<String> {
 }
 
 /// Formats the ID and the thresholds of a stored limit.
-pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
+pub(super) fn describe_client_limit(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
     Some(format!(
         "{} ({limit})",
@@ -335,7 +335,7 @@ pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
 }
 
 /// Describes an operator's change to instances, such as taking them offline.
-fn describe_patch(patch: &OverridePatch) -> String {
+fn describe_instance_patch(patch: &OverridePatch) -> String {
     let OverridePatch {
         weight,
         enabled,
@@ -364,7 +364,7 @@ fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
     };
     let resource = Resource {
         name: Some(&put.key.name),
-        ..Resource::all(Kind::Ai, put.key.namespace.as_str())
+        ..Resource::all_in_namespace(Kind::Ai, put.key.namespace.as_str())
     };
     (action, resource.to_string())
 }

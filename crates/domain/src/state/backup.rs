@@ -19,7 +19,7 @@ use super::reader::{ReadError, Reader};
 use super::rows::{self, RowError, access, audit, follow, naming, proposal};
 use crate::access::DirectoryChange;
 use crate::config::{ConfigHistoryRow, EntryWithAuthor, Gray};
-use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
+use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 use crate::state::Feature;
@@ -71,7 +71,7 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn restore_time_ms(&self) -> Result<u64, ReadError> {
-        Ok(rows::read_restored_ms(
+        Ok(rows::read_restore_time_ms(
             self.view_of_tables()?
                 .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?,
         )?)
@@ -99,7 +99,7 @@ impl Reader {
         let level = view
             .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)
             .map_err(io::Error::other)?;
-        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
+        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_feature_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
             out,
@@ -146,28 +146,28 @@ fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
 
 /// Strips the secret from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
-    Ok(match (kind.secret_part(), table) {
-        (SecretPart::None, _) => Some(row),
-        (SecretPart::Part(_), access::USERS) => Some(access::strip_password(row)?),
-        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
-        (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
-        (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
+    Ok(match (kind.secret_redaction(), table) {
+        (SecretRedaction::None, _) => Some(row),
+        (SecretRedaction::Part(_), access::USERS) => Some(access::strip_password(row)?),
+        (SecretRedaction::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
+        (SecretRedaction::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
+        (SecretRedaction::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
         // The other tables of these object kinds contain no secrets.
         (
-            SecretPart::Part(_),
+            SecretRedaction::Part(_),
             proposal::CREDENTIAL_INDEXES
             | follow::SYNC_RECORDS
-            | follow::SYNCED_INSTANCES
-            | rows::HISTORY_HEADS
+            | follow::MIRRORED_INSTANCES
+            | rows::HISTORY_RANGES
             | rows::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
         // If no arm above strips the secret, omit the row so that the secret cannot leak.
-        (SecretPart::Whole | SecretPart::Part(_), _) => None,
+        (SecretRedaction::Whole | SecretRedaction::Part(_), _) => None,
     })
 }
 
-/// Whether a row of a backup has a secret, see [`StoredKind::secret_part`].
+/// Whether a row of a backup has a secret, see [`StoredKind::secret_redaction`].
 ///
 /// # Errors
 /// This version cannot decode the row.
@@ -179,13 +179,13 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 /// the restore.
 pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
-        (rows::FEATURE_LEVEL, _, row) => match rows::read_level(row.clone()) {
+        (rows::FEATURE_LEVEL, _, row) => match rows::read_feature_level(row.clone()) {
             Ok(level) => rows::encode_feature_level(level, now_ms),
             // Keep an invalid row unchanged: the node then fails at startup and reports the error.
             Err(_) => row.clone(),
         },
         (rows::MEMBERSHIP, ..) => rows::encode_membership(point.id.index, configuration),
-        (follow::SYNC_TASK, _, row) => follow::pause_task_for_restore(row),
+        (follow::SYNC_TASK, _, row) => follow::pause_sync_for_restore(row),
         (naming::SWITCHES, key, row)
             if StoredKind::from_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
@@ -205,7 +205,7 @@ pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError
         rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
         rows::GRAY_VERSIONS => BackupRow::Gray(Box::new(rows::read_gray_version(&key, value)?)),
         rows::HISTORY => {
-            let rows::StoredHistory { row, content_follows } =
+            let rows::StoredHistoryRow { row, content_follows } =
                 rows::read_history(&rows::read_history_config_key(&key)?, value)?;
             BackupRow::History {
                 row: Box::new(row),

@@ -97,7 +97,7 @@ pub enum Command {
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
         /// This row and all later ones are kept, regardless of their time. Requires feature level 5.
-        retained: Option<RetainedRow>,
+        retained: Option<HistoryRetentionBoundary>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
     RaiseFeatureLevel(u32),
@@ -121,7 +121,7 @@ pub enum Command {
 /// The first history row in log order that has not expired. A later row with an older time was written by a node with a
 /// wrong clock, or was imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RetainedRow {
+pub struct HistoryRetentionBoundary {
     /// ID of the row.
     pub id: u64,
     /// Day of the row, counted from the epoch.
@@ -257,9 +257,9 @@ impl Command {
                     retained: Some(_), ..
                 },
             ) => Feature::OrderedRetention.level(),
-            (_, Command::Follow(edit)) if edit.uses_sync_base() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.uses_proposal_checks() => Feature::ProposalChecks.level(),
-            (_, Command::Follow(edit)) if edit.uses_sync_options() => Feature::SyncOptions.level(),
+            (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
+            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => Feature::ProposalChecks.level(),
+            (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
             (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
             }
@@ -291,7 +291,7 @@ impl Command {
             }
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
-                    || has_label_terms(publish)
+                    || has_tagv2_gray_rule(publish)
                     || !publish.imported_history.is_empty() =>
             {
                 Feature::FullAttributes.level()
@@ -365,7 +365,7 @@ impl Command {
     }
 
     /// Returns whether this command changes configs, a prompt or a skill, so that its rows get a release ID.
-    pub(super) fn is_release(&self) -> bool {
+    pub(super) fn gets_release_id(&self) -> bool {
         match self {
             Command::ConfigPut(_)
             | Command::ConfigRemove(_)
@@ -394,7 +394,7 @@ impl Command {
     /// Returns whether the command is accepted when the disk is nearly full. That is true for commands that delete a
     /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
     /// propose them.
-    pub fn frees_space(&self) -> bool {
+    pub fn is_allowed_on_full_disk(&self) -> bool {
         use crate::follow::SyncEdit as FollowEdit;
         use StoredKind as K;
         let removes = StoredKind::is_removable_on_full_disk;
@@ -415,7 +415,7 @@ impl Command {
                 matches!(step.change, StepChange::Remove(_))
                     && removes(K::from_config_group(step.key().group()))
             }),
-            Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
+            Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
             Command::OpenSession => true,
             Command::ConfigRemove(Removal {
                 gray_name: Some(_), ..
@@ -431,7 +431,7 @@ impl Command {
             Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
                 value.is_empty() && removes(K::from_switch_name(name))
             }
-            Command::Access(edit) => access::removed_kind(edit).is_some_and(removes),
+            Command::Access(edit) => access::deleted_object_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
@@ -488,7 +488,7 @@ impl Command {
             } => Wire::TrimHistory(wire::TrimHistory {
                 before_ms: *before_ms,
                 rows_max: *rows_max,
-                retained: retained.map(|RetainedRow { id, day }| wire::RetainedRow { nid: id, day }),
+                retained: retained.map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
             }),
             Command::TrimAudit { before_ms, rows_max } => Wire::TrimAudit(wire::TrimAudit {
                 before_ms: *before_ms,
@@ -555,7 +555,7 @@ impl Command {
                 rows_max: trim.rows_max,
                 retained: trim
                     .retained
-                    .map(|wire::RetainedRow { nid, day }| RetainedRow { id: nid, day }),
+                    .map(|wire::RetainedRow { nid, day }| HistoryRetentionBoundary { id: nid, day }),
             },
             Wire::TrimAudit(trim) => Command::TrimAudit {
                 before_ms: trim.before_ms,
@@ -618,7 +618,7 @@ impl Envelope {
     }
 }
 
-fn has_label_terms(publish: &Publish) -> bool {
+fn has_tagv2_gray_rule(publish: &Publish) -> bool {
     matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
 }
 

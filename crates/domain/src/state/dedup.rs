@@ -50,7 +50,7 @@ pub(super) enum DedupResult {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct Sessions {
     nodes: BTreeMap<NodeId, Session>,
-    /// Changes not yet written to the tables, collected until [`Sessions::take_changes`].
+    /// Changes not yet written to the tables, collected until [`Sessions::take_dirty_rows`].
     changes: DirtyRows,
 }
 
@@ -205,7 +205,7 @@ impl Sessions {
     }
 
     /// Returns the rows that must be written to bring the tables up to date.
-    pub(super) fn take_changes(&mut self) -> DirtyRows {
+    pub(super) fn take_dirty_rows(&mut self) -> DirtyRows {
         std::mem::take(&mut self.changes)
     }
 
@@ -236,7 +236,7 @@ impl Sessions {
 }
 
 impl Session {
-    pub(super) fn block_outcomes(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
+    pub(super) fn outcomes_in_block(&self, block: u64) -> impl Iterator<Item = (u64, Outcome)> {
         let first = block * OUTCOME_BLOCK_SIZE;
         self.outcomes
             .range(first..=first + (OUTCOME_BLOCK_SIZE - 1))

@@ -114,7 +114,7 @@ impl Digest {
         })
     }
 
-    pub(super) fn of_level(level: u32) -> Digest {
+    pub(super) fn of_feature_level(level: u32) -> Digest {
         FieldEncoder::for_table(rows::FEATURE_LEVEL)
             .append_u64(level.into())
             .hash()

@@ -19,7 +19,7 @@ const CHECKPOINTS_MAX: usize = 1_024;
 
 /// A log position and the digest of the state at that position.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct DigestPoint {
+pub struct DigestAtIndex {
     /// Index of the entry.
     pub index: Index,
     /// Checksum of the entry, which depends on all entries before it.
@@ -28,9 +28,9 @@ pub struct DigestPoint {
     pub state: Digest,
 }
 
-impl DigestPoint {
-    pub(super) fn new(applied: LogBase, state: Digest) -> DigestPoint {
-        DigestPoint {
+impl DigestAtIndex {
+    pub(super) fn new(applied: LogBase, state: Digest) -> DigestAtIndex {
+        DigestAtIndex {
             index: applied.id.index,
             log: applied.checksum,
             state,
@@ -42,22 +42,22 @@ impl DigestPoint {
 #[derive(Debug, Default)]
 pub(super) struct DigestHistory {
     /// Digests of the newest entries, without gaps.
-    recent: VecDeque<DigestPoint>,
+    recent: VecDeque<DigestAtIndex>,
     /// Digests of the entries whose index is a multiple of [`CHECKPOINT_INTERVAL`].
-    checkpoints: VecDeque<DigestPoint>,
+    checkpoints: VecDeque<DigestAtIndex>,
 }
 
 impl DigestHistory {
     /// Discards all digests and restarts from the given position. Called after a snapshot is installed,
     /// because earlier digests describe the replaced state.
-    pub(super) fn restart(&mut self, point: DigestPoint) {
+    pub(super) fn reset(&mut self, point: DigestAtIndex) {
         *self = DigestHistory::default();
         if point.index > Index(0) {
             self.push(point);
         }
     }
 
-    pub(super) fn push(&mut self, point: DigestPoint) {
+    pub(super) fn push(&mut self, point: DigestAtIndex) {
         let follows = self
             .recent
             .back()
@@ -69,17 +69,17 @@ impl DigestHistory {
         }
     }
 
-    pub(super) fn newest(&self) -> Option<DigestPoint> {
+    pub(super) fn newest(&self) -> Option<DigestAtIndex> {
         self.recent.back().copied()
     }
 
-    pub(super) fn point_at_index(&self, index: Index) -> Option<DigestPoint> {
-        find_point(&self.recent, index, 1)
-            .or_else(|| find_point(&self.checkpoints, index, CHECKPOINT_INTERVAL))
+    pub(super) fn digest_at_index(&self, index: Index) -> Option<DigestAtIndex> {
+        find_digest(&self.recent, index, 1)
+            .or_else(|| find_digest(&self.checkpoints, index, CHECKPOINT_INTERVAL))
     }
 }
 
-fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, max: usize) {
+fn push_bounded(points: &mut VecDeque<DigestAtIndex>, point: DigestAtIndex, max: usize) {
     if points.len() == max {
         points.pop_front();
     }
@@ -87,7 +87,7 @@ fn push_bounded(points: &mut VecDeque<DigestPoint>, point: DigestPoint, max: usi
 }
 
 /// Finds the state digest for a log index in a list whose digests are `step` entries apart.
-fn find_point(points: &VecDeque<DigestPoint>, index: Index, step: u64) -> Option<DigestPoint> {
+fn find_digest(points: &VecDeque<DigestAtIndex>, index: Index, step: u64) -> Option<DigestAtIndex> {
     let behind = index.0.checked_sub(points.front()?.index.0)?;
     let place = usize::try_from(behind / step).ok()?;
     points.get(place).copied().filter(|point| point.index == index)
@@ -97,8 +97,8 @@ fn find_point(points: &VecDeque<DigestPoint>, index: Index, step: u64) -> Option
 mod tests {
     use super::*;
 
-    fn point(index: u64) -> DigestPoint {
-        DigestPoint {
+    fn test_digest(index: u64) -> DigestAtIndex {
+        DigestAtIndex {
             index: Index(index),
             log: Checksum(index as u32),
             state: Digest(index.into()),
@@ -108,13 +108,13 @@ mod tests {
     #[test]
     fn keeps_all_recent_digests_and_older_checkpoints() {
         let mut trail = DigestHistory::default();
-        trail.restart(point(0));
-        assert_eq!((trail.newest(), trail.point_at_index(Index(0))), (None, None));
-        trail.restart(point(100));
+        trail.reset(test_digest(0));
+        assert_eq!((trail.newest(), trail.digest_at_index(Index(0))), (None, None));
+        trail.reset(test_digest(100));
         let last = 100_000;
-        (101..=last).for_each(|index| trail.push(point(index)));
+        (101..=last).for_each(|index| trail.push(test_digest(index)));
         let known: Vec<u64> = (0..=last + 1)
-            .filter(|index| trail.point_at_index(Index(*index)).is_some())
+            .filter(|index| trail.digest_at_index(Index(*index)).is_some())
             .collect();
         let first_recent = last + 1 - RECENT_DIGESTS_MAX as u64;
         let first_mark = last / CHECKPOINT_INTERVAL * CHECKPOINT_INTERVAL
@@ -125,12 +125,12 @@ mod tests {
         assert!(
             known
                 .iter()
-                .all(|index| trail.point_at_index(Index(*index)) == Some(point(*index)))
+                .all(|index| trail.digest_at_index(Index(*index)) == Some(test_digest(*index)))
         );
-        trail.restart(point(7));
+        trail.reset(test_digest(7));
         assert_eq!(
-            (trail.newest(), trail.point_at_index(Index(last))),
-            (Some(point(7)), None)
+            (trail.newest(), trail.digest_at_index(Index(last))),
+            (Some(test_digest(7)), None)
         );
     }
 }

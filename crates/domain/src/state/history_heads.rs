@@ -11,21 +11,21 @@ use std::sync::Arc;
 use bytes::Bytes;
 use storage::{StorageError, Tables};
 
-use super::rows::{self, HistoryHead, RowError};
+use super::rows::{self, HistoryRowRange, RowError};
 use super::{ApplyError, OpenError};
-use crate::config::{Entry, HistoryPosition};
+use crate::config::{Entry, PackedHistoryRange};
 use crate::model::ConfigKey;
 
 /// Marks a history without rows. No other packed row range has this value: for a history with rows, the upper
 /// half holds the next row number, which is above 0.
-const EMPTY_HISTORY_HEAD: u64 = 1;
+const EMPTY_HISTORY_RANGE: u64 = 1;
 
 /// Packs the row range of a config history into eight bytes: the next row number (32 bits), the number of
 /// rows (16) and the day of the newest row (16). Returns 0 if the range does not fit, and it must be looked
 /// up in the tables: after 4 billion writes, with more than 65,535 rows, or after the year 2149.
-pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
+pub(super) fn pack(head: HistoryRowRange) -> PackedHistoryRange {
     if head.is_empty() {
-        return HistoryPosition(EMPTY_HISTORY_HEAD);
+        return PackedHistoryRange(EMPTY_HISTORY_RANGE);
     }
     let parts = (
         u32::try_from(head.next),
@@ -34,19 +34,19 @@ pub(super) fn pack(head: HistoryHead) -> HistoryPosition {
     );
     match parts {
         (Ok(next), Ok(len), Ok(day)) => {
-            HistoryPosition(u64::from(next) << 32 | u64::from(len) << 16 | u64::from(day))
+            PackedHistoryRange(u64::from(next) << 32 | u64::from(len) << 16 | u64::from(day))
         }
-        _ => HistoryPosition::default(),
+        _ => PackedHistoryRange::default(),
     }
 }
 
 /// Decodes a history row range encoded by [`pack`]; `None` for 0.
-pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHead> {
-    if mark <= EMPTY_HISTORY_HEAD {
-        return (mark == EMPTY_HISTORY_HEAD).then(HistoryHead::default);
+pub(super) fn unpack(PackedHistoryRange(mark): PackedHistoryRange) -> Option<HistoryRowRange> {
+    if mark <= EMPTY_HISTORY_RANGE {
+        return (mark == EMPTY_HISTORY_RANGE).then(HistoryRowRange::default);
     }
     let next = mark >> 32;
-    Some(HistoryHead {
+    Some(HistoryRowRange {
         oldest: next - (mark >> 16 & 0xffff),
         next,
         day: mark & 0xffff,
@@ -55,17 +55,17 @@ pub(super) fn unpack(HistoryPosition(mark): HistoryPosition) -> Option<HistoryHe
 
 /// A change to the row range of a config's history, made by the log entries being applied.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct HeadChange {
+pub(super) struct HistoryRangeChange {
     /// The row range of the history after the change.
-    pub(super) now: HistoryHead,
+    pub(super) now: HistoryRowRange,
     /// Whether the history belonged to a key without a stable version before the current log entries were applied.
     was_orphan: bool,
 }
 
-impl HeadChange {
+impl HistoryRangeChange {
     /// Starts tracking changes to a history, from its current row range.
-    pub(super) fn new(head: HistoryHead, has_formal: bool) -> HeadChange {
-        HeadChange {
+    pub(super) fn new(head: HistoryRowRange, has_formal: bool) -> HistoryRangeChange {
+        HistoryRangeChange {
             now: head,
             was_orphan: !has_formal && !head.is_empty(),
         }
@@ -91,7 +91,7 @@ impl OrphanedHistories {
     }
 
     /// Updates the set after applied log entries have changed a history.
-    pub(super) fn update_for_change(&mut self, key: &ConfigKey, change: &HeadChange, has_formal: bool) {
+    pub(super) fn update_for_change(&mut self, key: &ConfigKey, change: &HistoryRangeChange, has_formal: bool) {
         let is_orphan = !has_formal && !change.now.is_empty();
         if is_orphan == change.was_orphan {
             return;
@@ -126,30 +126,30 @@ pub(super) fn load(
     configs: &mut [Arc<Entry>],
     is_lone: bool,
 ) -> Result<OrphanedHistories, OpenError> {
-    let stored = tables.scan(rows::HISTORY_HEADS, &[]).map(|row| {
+    let stored = tables.scan(rows::HISTORY_RANGES, &[]).map(|row| {
         let (name, row) = row?;
-        Ok((name, rows::read_history_head(row)?))
+        Ok((name, rows::read_history_row_range(row)?))
     });
-    match attach_heads(configs, stored) {
-        Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_heads(
+    match attach_history_ranges(configs, stored) {
+        Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_history_ranges(
             configs,
-            rebuild_heads::<OpenError>(tables, &[])?.into_iter().map(Ok),
+            rebuild_history_ranges::<OpenError>(tables, &[])?.into_iter().map(Ok),
         ),
         attached => attached,
     }
 }
 
 /// Reads the row range of a config's history from the tables.
-pub(super) fn look_up_head(
+pub(super) fn look_up_history_range(
     tables: &Tables,
     key: &ConfigKey,
     is_lone: bool,
-) -> Result<HistoryHead, ApplyError> {
-    let head = match tables.get(rows::HISTORY_HEADS, key.as_bytes()) {
+) -> Result<HistoryRowRange, ApplyError> {
+    let head = match tables.get(rows::HISTORY_RANGES, key.as_bytes()) {
         Err(error) if is_lone && is_corruption(tables, &error) => {
-            rebuild_heads::<ApplyError>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
+            rebuild_history_ranges::<ApplyError>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
         }
-        row => row?.map(rows::read_history_head).transpose()?,
+        row => row?.map(rows::read_history_row_range).transpose()?,
     };
     Ok(head.unwrap_or_default())
 }
@@ -160,7 +160,7 @@ fn is_corruption(tables: &Tables, error: &StorageError) -> bool {
 
 /// Rebuilds the row ranges of config histories from the history rows with this key prefix. Only a sole voter
 /// does this, to replace corrupt ranges. A member of a larger cluster is repaired from its peers.
-fn rebuild_heads<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryHead>, E>
+fn rebuild_history_ranges<E>(tables: &Tables, prefix: &[u8]) -> Result<BTreeMap<Bytes, HistoryRowRange>, E>
 where
     E: From<StorageError> + From<RowError>,
 {
@@ -169,9 +169,9 @@ where
         let (key, row) = row?;
         let name = Bytes::copy_from_slice(rows::read_history_config_key(&key)?.as_bytes());
         let sequence = rows::read_history_sequence(&key)?;
-        let head = heads.entry(name).or_insert(HistoryHead {
+        let head = heads.entry(name).or_insert(HistoryRowRange {
             oldest: sequence,
-            ..HistoryHead::default()
+            ..HistoryRowRange::default()
         });
         (head.next, head.day) = (sequence + 1, rows::read_history_day(row)?);
     }
@@ -179,15 +179,15 @@ where
 }
 
 /// Attaches each history row range to its config in one pass. Both inputs are sorted by key.
-fn attach_heads(
+fn attach_history_ranges(
     configs: &mut [Arc<Entry>],
-    heads: impl Iterator<Item = Result<(Bytes, HistoryHead), OpenError>>,
+    heads: impl Iterator<Item = Result<(Bytes, HistoryRowRange), OpenError>>,
 ) -> Result<OrphanedHistories, OpenError> {
     let (mut configs, mut orphans) = (configs.iter_mut().peekable(), OrphanedHistories::default());
     for head in heads {
         let (name, head) = head?;
         while let Some(config) = configs.next_if(|config| config.key.as_bytes() < &name[..]) {
-            Arc::make_mut(config).history = pack(HistoryHead::default());
+            Arc::make_mut(config).history = pack(HistoryRowRange::default());
         }
         if let Some(config) = configs.next_if(|config| config.key.as_bytes() == &name[..]) {
             Arc::make_mut(config).history = pack(head);
@@ -200,7 +200,7 @@ fn attach_heads(
         orphans.add(orphans.hasher.hash_one(&key));
     }
     for config in configs {
-        Arc::make_mut(config).history = pack(HistoryHead::default());
+        Arc::make_mut(config).history = pack(HistoryRowRange::default());
     }
     Ok(orphans)
 }
@@ -211,10 +211,10 @@ mod tests {
 
     #[test]
     fn packed_history_range_round_trips_or_requires_lookup() {
-        let head = |oldest, next, day| HistoryHead { oldest, next, day };
+        let head = |oldest, next, day| HistoryRowRange { oldest, next, day };
         let max = u64::from(u32::MAX);
         for kept in [
-            HistoryHead::default(),
+            HistoryRowRange::default(),
             head(0, 1, 0),
             head(0, 1, 20_440),
             head(7, 107, 65_535),
@@ -226,7 +226,7 @@ mod tests {
             assert_eq!(unpack(pack(unknown)), None);
         }
         assert_eq!(
-            unpack(HistoryPosition::default()),
+            unpack(PackedHistoryRange::default()),
             None,
             "an entry as the tables give it"
         );
@@ -236,17 +236,17 @@ mod tests {
     #[test]
     fn colliding_hash_is_never_removed() {
         let key = ConfigKey::new(&crate::model::NamespaceId::default(), "g", "d");
-        let head = |next| HistoryHead {
+        let head = |next| HistoryRowRange {
             oldest: 0,
             next,
             day: 1,
         };
         let mut orphans = OrphanedHistories::default();
-        let come = HeadChange {
+        let come = HistoryRangeChange {
             now: head(1),
             was_orphan: false,
         };
-        let go = HeadChange {
+        let go = HistoryRangeChange {
             now: head(2),
             was_orphan: true,
         };

@@ -13,7 +13,7 @@ mod trim;
 pub use audit::AuditRows;
 #[cfg(test)]
 pub(super) use naming::OverrideInfo;
-pub use trim::OldestHistory;
+pub use trim::HistoryTrimEstimate;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -24,13 +24,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use raft::Index;
-use storage::{SecretHashBuilder, StorageError, Tables, TablesView, Verifier};
+use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
-use super::digest_history::{DigestHistory, DigestPoint};
+use super::digest_history::{DigestHistory, DigestAtIndex};
 use super::history_heads::{self, OrphanedHistories};
-use super::rows::{self, HistoryHead, RowError, StoredHistory};
+use super::rows::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
     Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, HistoryId, Query,
@@ -97,9 +97,9 @@ pub enum ReadError {
 }
 
 impl Reader {
-    pub(super) fn new(tables: Tables, view: InMemoryState, point: DigestPoint, level: u32) -> Reader {
+    pub(super) fn new(tables: Tables, view: InMemoryState, point: DigestAtIndex, level: u32) -> Reader {
         let mut trail = DigestHistory::default();
-        trail.restart(point);
+        trail.reset(point);
         Reader {
             view: ArcSwap::from_pointee(view),
             tables,
@@ -129,15 +129,15 @@ impl Reader {
 
     /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
     /// is being installed.
-    pub fn newest_digest_point(&self) -> Option<DigestPoint> {
+    pub fn newest_digest(&self) -> Option<DigestAtIndex> {
         self.check_not_reloading(self.digest_history().newest())
             .ok()
             .flatten()
     }
 
     /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
-    pub fn digest_point(&self, index: Index) -> Option<DigestPoint> {
-        self.check_not_reloading(self.digest_history().point_at_index(index))
+    pub fn digest_at_index(&self, index: Index) -> Option<DigestAtIndex> {
+        self.check_not_reloading(self.digest_history().digest_at_index(index))
             .ok()
             .flatten()
     }
@@ -159,7 +159,7 @@ impl Reader {
     /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
     /// stable version.
     pub fn select_config_version(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        self.view.load().store.select(key, client)
+        self.view.load().store.select_for_client(key, client)
     }
 
     /// Returns the gray versions of a config.
@@ -223,8 +223,8 @@ impl Reader {
     }
 
     /// Returns the number of configs with gray versions.
-    pub fn gray_count(&self) -> usize {
-        self.view.load().store.gray_count()
+    pub fn gray_config_count(&self) -> usize {
+        self.view.load().store.gray_config_count()
     }
 
     /// All namespaces: the default one first, the others in order of creation.
@@ -232,14 +232,14 @@ impl Reader {
         let view = self.view.load();
         let namespaces = view.namespaces.load();
         let ids = namespaces.ordered_ids().into_iter();
-        ids.filter_map(|id| namespaces.summary(&id, view.store.count(&id)))
+        ids.filter_map(|id| namespaces.summary(&id, view.store.count_in_namespace(&id)))
             .collect()
     }
 
     /// Returns a namespace by ID, including the default one.
     pub fn namespace(&self, id: &NamespaceId) -> Option<Summary> {
         let view = self.view.load();
-        view.namespaces.load().summary(id, view.store.count(id))
+        view.namespaces.load().summary(id, view.store.count_in_namespace(id))
     }
 
     /// A config with all its fields, from the tables.
@@ -260,7 +260,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
+        let head = read_history_row_range(&tables, key)?;
         let total = usize::try_from(head.len()).unwrap_or(usize::MAX);
         let positions = page.offset()..page.offset().saturating_add(page.size).min(total);
         let mut items = Vec::new();
@@ -285,13 +285,13 @@ impl Reader {
     ) -> Result<Vec<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
-        for head in tables.scan(rows::HISTORY_HEADS, &[]) {
+        for head in tables.scan(rows::HISTORY_RANGES, &[]) {
             let (key, head) = head?;
             let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if self.get(&key).is_some() || !wanted(&key) {
                 continue;
             }
-            let head = rows::read_history_head(head)?;
+            let head = rows::read_history_row_range(head)?;
             if head.oldest < head.next {
                 found.extend(read_history_row(&tables, &key, head, head.next - 1)?);
             }
@@ -305,8 +305,8 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
-        let HistoryHead {
+        let head = read_history_row_range(&tables, key)?;
+        let HistoryRowRange {
             mut oldest, mut next, ..
         } = head;
         // IDs ascend within a history, so a binary search finds the row.
@@ -334,7 +334,7 @@ impl Reader {
         config: ConfigId,
     ) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
+        let head = read_history_row_range(&tables, key)?;
         for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
@@ -350,7 +350,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_contains_md5(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
+        let head = read_history_row_range(&tables, key)?;
         for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
                 return self.check_not_reloading(true);
@@ -365,7 +365,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
+        let head = read_history_row_range(&tables, key)?;
         for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
@@ -388,7 +388,7 @@ impl Reader {
     }
 
     /// Returns the integrity verifier for the tables of this node.
-    pub fn verifier(&self) -> &Verifier {
+    pub fn table_verifier(&self) -> &Verifier {
         self.tables.verifier()
     }
 
@@ -420,7 +420,7 @@ impl Reader {
     }
 
     /// Records the digests after the newest entries.
-    pub(super) fn record_digest_points(&self, points: Vec<DigestPoint>) {
+    pub(super) fn record_digests(&self, points: Vec<DigestAtIndex>) {
         let mut trail = self.digest_history();
         points.into_iter().for_each(|point| trail.push(point));
     }
@@ -429,8 +429,8 @@ impl Reader {
     /// sees the changes.
     pub(super) fn publish_changes(
         &self,
-        configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHashBuilder>,
-        grays: HashMap<ConfigKey, GrayVersions, SecretHashBuilder>,
+        configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
+        grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
         namespaces: Option<Namespaces>,
         access: Option<Directory>,
         applied: Index,
@@ -453,8 +453,8 @@ impl Reader {
         self.applied.store(applied.0, Ordering::Release);
     }
 
-    pub(super) fn replace(&self, view: InMemoryState, point: DigestPoint, level: u32) {
-        self.digest_history().restart(point);
+    pub(super) fn replace_in_memory_state(&self, view: InMemoryState, point: DigestAtIndex, level: u32) {
+        self.digest_history().reset(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
         self.applied.store(point.index.0, Ordering::Release);
@@ -533,8 +533,8 @@ impl InMemoryState {
                 access.apply_change(rows::access::read(table, &key, row)?);
             }
         }
-        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::task_key())?;
-        let followed = followed.map(rows::follow::read_task).transpose()?;
+        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::sync_task_key())?;
+        let followed = followed.map(rows::follow::read_sync_task).transpose()?;
         let mut documents = Documents::default();
         for row in tables.scan(rows::naming::SWITCHES, &[]) {
             let (key, row) = row?;
@@ -552,16 +552,16 @@ impl InMemoryState {
     }
 }
 
-fn read_history_head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> {
-    let row = tables.get(rows::HISTORY_HEADS, key.as_bytes())?;
-    Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
+fn read_history_row_range(tables: &TablesView, key: &ConfigKey) -> Result<HistoryRowRange, ReadError> {
+    let row = tables.get(rows::HISTORY_RANGES, key.as_bytes())?;
+    Ok(row.map(rows::read_history_row_range).transpose()?.unwrap_or_default())
 }
 
 /// Reads a history row; `None` if the row or its content was lost to corruption.
 fn read_history_row(
     tables: &TablesView,
     key: &ConfigKey,
-    head: HistoryHead,
+    head: HistoryRowRange,
     sequence: u64,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
     match read_history_rows(tables, key, sequence..=sequence)
@@ -578,7 +578,7 @@ fn read_history_rows<'a>(
     tables: &'a TablesView,
     key: &'a ConfigKey,
     sequences: impl Iterator<Item = u64> + 'a,
-) -> impl Iterator<Item = Result<(u64, StoredHistory), ReadError>> + 'a {
+) -> impl Iterator<Item = Result<(u64, StoredHistoryRow), ReadError>> + 'a {
     let read = |sequence| -> Result<_, ReadError> {
         let row = tables.get(rows::HISTORY, &rows::history_key(key, sequence))?;
         let stored = row.map(|row| rows::read_history(key, row)).transpose()?;
@@ -591,11 +591,11 @@ fn read_history_rows<'a>(
 /// content is lost.
 fn resolve_history_content(
     tables: &TablesView,
-    head: HistoryHead,
+    head: HistoryRowRange,
     sequence: u64,
-    stored: StoredHistory,
+    stored: StoredHistoryRow,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
-    let StoredHistory { row, content_follows } = stored;
+    let StoredHistoryRow { row, content_follows } = stored;
     if !content_follows {
         return Ok(Some(row));
     }
@@ -612,7 +612,7 @@ fn next_stable_content(
     later: Range<u64>,
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
     for found in read_history_rows(tables, key, later) {
-        let StoredHistory { row, content_follows } = found?.1;
+        let StoredHistoryRow { row, content_follows } = found?.1;
         if row.version == VersionSelector::Formal && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }

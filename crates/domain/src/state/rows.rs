@@ -64,7 +64,7 @@ use super::command::{
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
 use crate::config::{
-    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, HistoryPosition, Operation,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, PackedHistoryRange, Operation,
     VersionSelector,
 };
 use crate::follow::reason_without_credentials;
@@ -72,7 +72,7 @@ use crate::model::{Attributes, ConfigKey, HttpDate};
 use crate::namespace::Namespace;
 
 pub(super) use crate::kinds::tables::{
-    CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAYS, HISTORY_HEADS, MEMBERSHIP, NAMESPACES,
+    CONFIGS, FEATURE_LEVEL, GRAY_VERSIONS, HISTORY, HISTORY_DAYS, HISTORY_RANGES, MEMBERSHIP, NAMESPACES,
     OPERATION_OUTCOMES, SESSIONS,
 };
 
@@ -94,7 +94,7 @@ pub const LAYOUT: StateLayout = StateLayout {
 const DISCARDABLE_TABLES: &[(Table, &str)] = &[
     (CONFIGS, "configs"),
     (GRAY_VERSIONS, "gray versions"),
-    (HISTORY_HEADS, "config history heads"),
+    (HISTORY_RANGES, "config history heads"),
     (HISTORY, "history"),
     (HISTORY_DAYS, "history days"),
     (audit::AUDIT, "audit"),
@@ -117,7 +117,7 @@ pub struct RowError {
 /// Range of the existing rows in a config's history: those numbered `oldest..next`, except for rows discarded
 /// as corrupt ([`DISCARDABLE_TABLES`]).
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(super) struct HistoryHead {
+pub(super) struct HistoryRowRange {
     /// Sequence number of the oldest history row.
     pub(super) oldest: u64,
     /// Sequence number that the next history row will get.
@@ -152,12 +152,12 @@ pub(super) fn encode_feature_level(level: u32, restored_ms: u64) -> Bytes {
 }
 
 /// Reads the time of the last restore from the feature level row; 0 if the cluster was never restored.
-pub(super) fn read_restored_ms(row: Option<Bytes>) -> Result<u64, RowError> {
+pub(super) fn read_restore_time_ms(row: Option<Bytes>) -> Result<u64, RowError> {
     let row = wire::LevelRow::decode(row.unwrap_or_default());
     Ok(row.map_err(row_error("level"))?.restored_ms)
 }
 
-pub(super) fn read_level(row: Bytes) -> Result<u32, RowError> {
+pub(super) fn read_feature_level(row: Bytes) -> Result<u32, RowError> {
     Ok(wire::LevelRow::decode(row).map_err(row_error("level"))?.level)
 }
 
@@ -307,7 +307,7 @@ pub(super) fn read_config(key: &[u8], row: Bytes) -> Result<EntryWithAuthor, Row
         created_ms: row.created_ms,
         modified_ms: row.modified_ms,
         last_modified: HttpDate::from_ms(row.modified_ms),
-        history: HistoryPosition::default(),
+        history: PackedHistoryRange::default(),
     };
     Ok(EntryWithAuthor {
         entry,
@@ -433,7 +433,7 @@ pub(super) fn read_gray_version(key: &[u8], row: Bytes) -> Result<Gray, RowError
     })
 }
 
-pub(super) fn encode_history_head(head: HistoryHead) -> wire::HistoryHead {
+pub(super) fn encode_history_row_range(head: HistoryRowRange) -> wire::HistoryHead {
     wire::HistoryHead {
         oldest: head.oldest,
         next: head.next,
@@ -441,12 +441,12 @@ pub(super) fn encode_history_head(head: HistoryHead) -> wire::HistoryHead {
     }
 }
 
-pub(super) fn read_history_head(row: Bytes) -> Result<HistoryHead, RowError> {
+pub(super) fn read_history_row_range(row: Bytes) -> Result<HistoryRowRange, RowError> {
     let row = wire::HistoryHead::decode(row).map_err(row_error("history heads"))?;
     if row.oldest > row.next {
         return Err(row_error("history heads")("the row range ends before it starts"));
     }
-    Ok(HistoryHead {
+    Ok(HistoryRowRange {
         oldest: row.oldest,
         next: row.next,
         day: row.day,
@@ -480,7 +480,7 @@ pub(super) fn read_history_config_key(key: &[u8]) -> Result<ConfigKey, RowError>
 }
 
 /// A history row in its stored form.
-pub(super) struct StoredHistory {
+pub(super) struct StoredHistoryRow {
     /// The history row. Its content is omitted if `content_follows` is set.
     pub(super) row: ConfigHistoryRow,
     /// The content is stored in the next row of the stable version, or in the current config if there is no such row.
@@ -536,19 +536,19 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
 
 /// The day after which a history row may be removed by age.
 pub(super) fn read_history_day(row: Bytes) -> Result<u64, RowError> {
-    Ok(read_history_position(row)?.day)
+    Ok(read_history_id_and_day(row)?.day)
 }
 
 /// Reads the ID and day of a history row.
-pub(super) fn read_history_position(row: Bytes) -> Result<super::RetainedRow, RowError> {
+pub(super) fn read_history_id_and_day(row: Bytes) -> Result<super::HistoryRetentionBoundary, RowError> {
     let row = wire::HistoryRow::decode(row).map_err(row_error("history"))?;
-    Ok(super::RetainedRow {
+    Ok(super::HistoryRetentionBoundary {
         id: row.nid,
         day: row.day,
     })
 }
 
-pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory, RowError> {
+pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistoryRow, RowError> {
     let table = "history";
     let row = wire::HistoryRow::decode(row).map_err(row_error(table))?;
     let operation = match wire::Operation::try_from(row.operation).map_err(row_error(table))? {
@@ -577,7 +577,7 @@ pub(super) fn read_history(key: &ConfigKey, row: Bytes) -> Result<StoredHistory,
         message: (&*reason_without_credentials(&row.message)).into(),
         release: row.release,
     };
-    Ok(StoredHistory { row, content_follows })
+    Ok(StoredHistoryRow { row, content_follows })
 }
 
 /// Strips the credentials of a synced registry from the reason in a history row.
@@ -590,14 +590,14 @@ pub(super) fn history_without_credentials(stored: Bytes) -> Result<Bytes, RowErr
     Ok(row.encode_to_vec().into())
 }
 
-pub(super) fn day_key(day: u64, key: &ConfigKey) -> Vec<u8> {
+pub(super) fn history_day_key(day: u64, key: &ConfigKey) -> Vec<u8> {
     let mut bytes = Vec::with_capacity(8 + key.as_bytes().len());
     bytes.put_u64(day);
     bytes.put_slice(key.as_bytes());
     bytes
 }
 
-pub(super) fn read_day_key(key: &[u8]) -> Result<(u64, ConfigKey), RowError> {
+pub(super) fn read_history_day_key(key: &[u8]) -> Result<(u64, ConfigKey), RowError> {
     let malformed = || row_error("history days")("malformed row key");
     let (day, key) = key.split_at_checked(8).ok_or_else(malformed)?;
     let key = ConfigKey::from_bytes(key).ok_or_else(malformed)?;

@@ -43,7 +43,7 @@ fn page(number: usize, size: usize) -> PageRequest {
 
 /// Applies one command in a separate batch of log entries.
 fn run_command(node: &mut Node, log: &mut Log, command: Command) -> Outcome {
-    let entry = log.command(command);
+    let entry = log.append_command(command);
     let done = node.state_mut().apply(&[entry]).expect("applies");
     assert_eq!(done.applied.len(), 1);
     done.applied[0].outcome
@@ -82,7 +82,7 @@ fn published_config_is_readable_with_all_fields() {
     };
     assert_eq!(
         reader
-            .search(&by_tag, &VisibilityFilter::everything(), page(1, 10))
+            .search(&by_tag, &VisibilityFilter::allow_all(), page(1, 10))
             .items,
         vec![entry]
     );
@@ -92,19 +92,19 @@ fn published_config_is_readable_with_all_fields() {
 fn events_report_visible_changes_in_log_order() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.command(publish_command("d", "one", 1)),
-        log.command(publish_command("d", "one", 2)),
-        log.command(publish_command("d", "two", 3)),
-        log.command(Command::ConfigPut(Box::new(Publish {
+        log.append_command(publish_command("d", "one", 1)),
+        log.append_command(publish_command("d", "one", 2)),
+        log.append_command(publish_command("d", "two", 3)),
+        log.append_command(Command::ConfigPut(Box::new(Publish {
             version: VersionSelector::beta("10.0.0.1"),
             ..Publish::new(key("d"), "beta", authorship(4))
         }))),
-        log.command(Command::ConfigRemove(Removal {
+        log.append_command(Command::ConfigRemove(Removal {
             key: key("d"),
             gray_name: None,
             authorship: authorship(5),
         })),
-        log.command(Command::ConfigRemove(Removal {
+        log.append_command(Command::ConfigRemove(Removal {
             key: key("d"),
             gray_name: None,
             authorship: authorship(6),
@@ -302,15 +302,15 @@ fn namespaces_count_their_configs() {
 fn invalid_command_is_rejected_and_apply_continues() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.entry(EntryKind::Command, Bytes::new()),
-        log.entry(
+        log.append_entry(EntryKind::Command, Bytes::new()),
+        log.append_entry(
             EntryKind::Command,
             Bytes::from_static(&[ENVELOPE_VERSION, 0xff, 0xff]),
         ),
         log.modified_envelope_entry(|envelope| envelope.operation = None),
         log.modified_envelope_entry(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
-        log.modified_envelope_entry(|envelope| envelope.command = Some(support::put_without_md5())),
-        log.command(publish_command("d", "fine", 1)),
+        log.modified_envelope_entry(|envelope| envelope.command = Some(support::publish_command_without_md5())),
+        log.append_command(publish_command("d", "fine", 1)),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
     let outcomes: Vec<_> = done.applied.iter().map(|applied| applied.outcome).collect();
@@ -333,21 +333,21 @@ fn invalid_command_is_rejected_and_apply_continues() {
 fn unknown_version_or_kind_stops_apply_without_changes() {
     let unknown: [fn(&mut Log) -> raft::Entry; 3] = [
         |log| {
-            log.entry(
+            log.append_entry(
                 EntryKind::Command,
                 Bytes::from_static(&[ENVELOPE_VERSION + 1, 1, 2, 3]),
             )
         },
         |log| log.modified_envelope_entry(|envelope| envelope.command = None),
-        |log| log.command(Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX + 1)),
+        |log| log.append_command(Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX + 1)),
     ];
     for make in unknown {
         let (mut node, mut log) = Node::with_session();
         let before = node.rows();
         let entries = [
-            log.command(publish_command("d", "x", 1)),
+            log.append_command(publish_command("d", "x", 1)),
             make(&mut log),
-            log.command(publish_command("e", "x", 1)),
+            log.append_command(publish_command("e", "x", 1)),
         ];
         let fault = node.state_mut().apply(&entries).expect_err("stops");
         assert!(
@@ -369,7 +369,7 @@ fn unknown_version_or_kind_stops_apply_without_changes() {
 #[test]
 fn log_checksum_chain_is_verified() {
     let (mut node, mut log) = Node::with_session();
-    let mut entry = log.command(publish_command("d", "x", 1));
+    let mut entry = log.append_command(publish_command("d", "x", 1));
     entry.previous.0 ^= 1;
     let state = node.state_mut();
     let caught = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| state.apply(&[entry]).map(drop)));
@@ -381,15 +381,15 @@ fn membership_and_noop_entries_advance_applied_point() {
     let (mut node, mut log) = Node::with_session();
     let members = support::members(&[1, 2, 3]);
     let entries = [
-        log.entry(EntryKind::Noop, Bytes::new()),
-        log.entry(EntryKind::Configuration, members.encode()),
+        log.append_entry(EntryKind::Noop, Bytes::new()),
+        log.append_entry(EntryKind::Configuration, members.encode()),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
-    assert_eq!(done, AppliedRange::default());
-    assert_eq!(node.state_mut().configuration(), members);
+    assert_eq!(done, AppliedEntries::default());
+    assert_eq!(node.state_mut().raft_configuration(), members);
     assert_eq!(node.state_mut().last_applied().id, entries[1].id);
     let node = node.restart(&log);
-    assert_eq!(node.state().configuration(), members);
+    assert_eq!(node.state().raft_configuration(), members);
 }
 
 #[test]
@@ -400,7 +400,7 @@ fn snapshot_transfers_entire_state() {
     let view = source.state().tables().view();
     let meta = source
         .snapshots()
-        .create_from_view(&view, &source.state().configuration())
+        .create_from_view(&view, &source.state().raft_configuration())
         .expect("a snapshot");
     assert_eq!(meta.last.index, log.last_index());
     target.receive_snapshot(source.snapshots(), &meta);
@@ -426,7 +426,7 @@ fn snapshot_transfers_entire_state() {
     // The installed snapshot also contains the operation IDs, so an operation applied before the snapshot is not
     // applied again.
     let repeated = log.repeat_last_command();
-    let next = log.command(publish_command("after", "x", 9));
+    let next = log.append_command(publish_command("after", "x", 9));
     for node in [&mut source, &mut target] {
         let done = node
             .state_mut()

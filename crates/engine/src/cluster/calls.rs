@@ -285,7 +285,7 @@ fn rejection_from_proto(rejected: pb::CallRefused) -> Result<CallRejection, Call
     })
 }
 
-fn role_to_number(role: RoleKind) -> u32 {
+fn role_to_proto(role: RoleKind) -> u32 {
     match role {
         RoleKind::Learner => 0,
         RoleKind::Follower => 1,
@@ -295,7 +295,7 @@ fn role_to_number(role: RoleKind) -> u32 {
     }
 }
 
-fn role_from_number(number: u32) -> Option<RoleKind> {
+fn role_from_proto(number: u32) -> Option<RoleKind> {
     Some(match number {
         0 => RoleKind::Learner,
         1 => RoleKind::Follower,
@@ -312,7 +312,7 @@ fn status_to_proto(report: &StatusReport) -> pb::Status {
     pb::Status {
         identity: Some(report.identity.to_proto()),
         term: status.term.0,
-        role: role_to_number(status.role),
+        role: role_to_proto(status.role),
         leader: status.leader.map_or(0, |id| id.0),
         base: status.base.0,
         last: status.last.0,
@@ -358,7 +358,7 @@ fn status_from_proto(status: pb::Status) -> Result<StatusReport, CallDecodeError
     let divergences = status.divergences.iter().map(Divergence::from_proto).collect();
     let core = Status {
         term: Term(status.term),
-        role: role_from_number(status.role).ok_or(CallDecodeError::Unknown)?,
+        role: role_from_proto(status.role).ok_or(CallDecodeError::Unknown)?,
         leader: (status.leader != 0).then_some(NodeId(status.leader)),
         base: Index(status.base),
         last: Index(status.last),

@@ -184,7 +184,7 @@ async fn try_dial(
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let Some(tls) = credentials.token.tls() else {
+    let Some(tls) = credentials.token.tls_connector() else {
         return dial_with_tokens(address, None, credentials, target).await;
     };
     let known = credentials.token.dial_hints();
@@ -226,7 +226,7 @@ async fn dial_with_tokens(
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
     let mut rejected = None;
-    for place in credentials.token.secret_order(address) {
+    for place in credentials.token.secret_indices_to_try(address) {
         let token = credentials.token.with_only_secret(place);
         match dial_and_authenticate(address, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
@@ -292,7 +292,7 @@ async fn dial_and_authenticate(
             (PeerStream::Tls(Box::new(stream)), Some(channel))
         }
     };
-    let token = token.bound_to_channel(channel.as_ref());
+    let token = token.bound_to_tls_session(channel.as_ref());
     let (send, mut connection) = h2::client::Builder::new()
         .initial_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)

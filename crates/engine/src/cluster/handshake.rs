@@ -60,7 +60,7 @@ pub(super) struct BadFrame;
 
 impl Frame {
     /// Removes the first frame from `buffer` and returns it; `None` while it is incomplete.
-    pub(super) fn take(buffer: &mut BytesMut) -> Result<Option<Frame>, BadFrame> {
+    pub(super) fn take_from_buffer(buffer: &mut BytesMut) -> Result<Option<Frame>, BadFrame> {
         let Some((head, _)) = buffer.split_first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };
@@ -246,7 +246,7 @@ fn check_caller_identity(
             server,
         ));
     }
-    check_target(&hello.target, server)?;
+    check_expected_peer(&hello.target, server)?;
     if kind == CallerKind::Member && (hello.caller.node_id == server.node_id || hello.caller.node_id.0 == 0) {
         return Err(HandshakeRejection::SameNode(server.node_id));
     }
@@ -254,7 +254,7 @@ fn check_caller_identity(
 }
 
 /// Checks that this node is the one the caller expects.
-fn check_target(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
+fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
     if let Some(expected) = target.node_id.filter(|expected| *expected != server.node_id) {
         return Err(HandshakeRejection::OtherNode {
             expected,
@@ -378,7 +378,7 @@ impl ClientHandshake {
                 node: server.node_id,
             });
         }
-        check_target(&self.target, server)?;
+        check_expected_peer(&self.target, server)?;
         match self.target.conflicting_boot(server) {
             Some(seen) => Err(HandshakeRejection::StaleDataDirectory {
                 node: server.node_id,

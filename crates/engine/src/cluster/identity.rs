@@ -44,7 +44,7 @@ pub enum CallerKind {
 }
 
 impl CallerKind {
-    fn as_number(self) -> u32 {
+    fn to_wire_code(self) -> u32 {
         match self {
             CallerKind::Member => 1,
             CallerKind::Joiner => 2,
@@ -52,7 +52,7 @@ impl CallerKind {
         }
     }
 
-    fn from_number(number: u32) -> Option<CallerKind> {
+    fn from_wire_code(number: u32) -> Option<CallerKind> {
         match number {
             1 => Some(CallerKind::Member),
             2 => Some(CallerKind::Joiner),
@@ -142,7 +142,7 @@ impl Hello {
     pub(super) fn to_proto(&self, kind: CallerKind, nonce: &[u8]) -> pb::Hello {
         pb::Hello {
             version: self.version,
-            kind: kind.as_number(),
+            kind: kind.to_wire_code(),
             nonce: Bytes::copy_from_slice(nonce),
             caller: Some(self.caller.to_proto()),
             target_cluster_id: cluster_id_bytes(self.target.cluster_id),
@@ -157,7 +157,7 @@ impl Hello {
     pub(super) fn from_proto(hello: pb::Hello) -> Option<Hello> {
         Some(Hello {
             version: hello.version,
-            kind: CallerKind::from_number(hello.kind),
+            kind: CallerKind::from_wire_code(hello.kind),
             has_nonce: hello.nonce.len() == 32,
             caller: Identity::from_proto(hello.caller?)?,
             target: ExpectedPeer {
@@ -172,7 +172,7 @@ impl Hello {
 
 impl Identity {
     /// Identity of an operator command, which is neither a node nor part of a cluster.
-    pub fn operator() -> Identity {
+    pub fn for_cli_command() -> Identity {
         Identity {
             cluster_id: None,
             node_id: NodeId(0),

@@ -62,7 +62,7 @@ impl MessageClass {
         }
     }
 
-    fn queue_bytes(self) -> usize {
+    fn queue_bytes_max(self) -> usize {
         match self {
             MessageClass::Control => CONTROL_QUEUE_BYTES,
             MessageClass::Log => LOG_QUEUE_BYTES,
@@ -92,7 +92,7 @@ pub(super) struct Lane {
 
 /// Reason why an outgoing peer connection ended.
 #[derive(Debug)]
-enum LaneEndReason {
+enum DisconnectReason {
     /// All messages were sent, and the peer has left the cluster or the connection reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
@@ -107,7 +107,7 @@ impl Lane {
     pub(super) fn new(class: MessageClass) -> Lane {
         Lane {
             class,
-            queue: Queue::new(class.queue_bytes()),
+            queue: Queue::new(class.queue_bytes_max()),
             connected: AtomicBool::new(false),
             plaintext_reason: Mutex::new(None),
             connects: AtomicU64::new(0),
@@ -122,9 +122,9 @@ impl Lane {
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
             () = self.connection_loop(&peer) => {}
-            () = self.report_losses(&peer) => {}
+            () = self.report_lost_messages(&peer) => {}
             () = async {
-                peer.wait_until_left().await;
+                peer.wait_until_removed().await;
                 sleep(LEAVE_DRAIN_TIMEOUT).await;
             } => {}
         }
@@ -135,9 +135,9 @@ impl Lane {
 
     /// Reports lost messages to the raft core: the first loss immediately, later ones at most every
     /// [`LOSS_REPORT_INTERVAL`].
-    async fn report_losses(&self, peer: &Peer) {
+    async fn report_lost_messages(&self, peer: &Peer) {
         loop {
-            self.queue.wait_for_loss().await;
+            self.queue.wait_for_dropped_message().await;
             peer.service().on_peer_unreachable(peer.id());
             sleep(LOSS_REPORT_INTERVAL).await;
         }
@@ -154,8 +154,8 @@ impl Lane {
             tokio::select! {
                 biased;
                 () = self.queue.wait_non_empty() => {}
-                () = std::future::ready(()), if self.stays_connected_when_idle(peer) && !peer.has_left() => {}
-                () = peer.wait_until_left() => return,
+                () = std::future::ready(()), if self.stays_connected_when_idle(peer) && !peer.is_removed() => {}
+                () = peer.wait_until_removed() => return,
             }
             let started = clock::now();
             let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
@@ -228,25 +228,25 @@ impl Lane {
         self.connected.store(false, Ordering::Release);
         *lock(&self.plaintext_reason) = None;
         match end {
-            LaneEndReason::Finished => return true,
-            LaneEndReason::Reconnect => {
+            DisconnectReason::Finished => return true,
+            DisconnectReason::Reconnect => {
                 debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
-            LaneEndReason::Unresponsive => {
+            DisconnectReason::Unresponsive => {
                 info!(
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
                 );
                 peer.reconnect();
             }
-            LaneEndReason::Broken(error) => {
+            DisconnectReason::Broken(error) => {
                 if self.class == MessageClass::Control {
                     info!(peer = peer.id().0, "lost connection to peer: {error}");
                 }
             }
         }
         // In-flight messages may be lost. Queued messages predate the failure and are dropped as well.
-        self.queue.count_lost(1);
+        self.queue.record_lost_messages(1);
         self.queue.drop_all(true);
         false
     }
@@ -256,7 +256,7 @@ impl Lane {
         peer: &Peer,
         dialled: PeerConnection,
         renewal: &mut ReconnectSignal,
-    ) -> LaneEndReason {
+    ) -> DisconnectReason {
         let PeerConnection {
             send, mut connection, ..
         } = dialled;
@@ -277,14 +277,14 @@ impl Lane {
         tokio::select! {
             biased;
             result = write => match result {
-                Ok(()) => LaneEndReason::Finished,
-                Err(error) => LaneEndReason::Broken(error),
+                Ok(()) => DisconnectReason::Finished,
+                Err(error) => DisconnectReason::Broken(error),
             },
             result = &mut connection => {
-                LaneEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
+                DisconnectReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.wait_for_ping_timeout(pings) => LaneEndReason::Unresponsive,
-            _ = renewal.changed() => LaneEndReason::Reconnect,
+            () = self.wait_for_ping_timeout(pings) => DisconnectReason::Unresponsive,
+            _ = renewal.changed() => DisconnectReason::Reconnect,
         }
     }
 
@@ -297,19 +297,19 @@ impl Lane {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
         loop {
-            if !self.wait_for_work(peer).await {
+            if !self.wait_for_message(peer).await {
                 return Ok(());
             }
             // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
             wait_for_send_capacity(stream, CHUNK_BYTES).await?;
             self.queue.take_batch(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
-            self.encode(peer, &mut batch, &mut out);
+            self.encode_messages(peer, &mut batch, &mut out);
             send_all(stream, out.split().freeze(), false).await?;
         }
     }
 
     /// Waits for a message. Returns false when the connection should be closed instead.
-    async fn wait_for_work(&self, peer: &Peer) -> bool {
+    async fn wait_for_message(&self, peer: &Peer) -> bool {
         let idle = async {
             if self.stays_connected_when_idle(peer) {
                 std::future::pending::<()>().await;
@@ -319,17 +319,17 @@ impl Lane {
         tokio::select! {
             biased;
             () = self.queue.wait_non_empty() => true,
-            () = peer.wait_until_left() => false,
+            () = peer.wait_until_removed() => false,
             () = idle => false,
         }
     }
 
-    fn encode(&self, peer: &Peer, batch: &mut Vec<Message>, out: &mut BytesMut) {
+    fn encode_messages(&self, peer: &Peer, batch: &mut Vec<Message>, out: &mut BytesMut) {
         let messages = batch.len() as u64;
         for message in batch.drain(..) {
             if let Err(error) = wire::encode(&message, out) {
                 self.oversize.fetch_add(1, Ordering::Relaxed);
-                self.queue.count_lost(1);
+                self.queue.record_lost_messages(1);
                 error!(
                     peer = peer.id().0,
                     "failed to send message to peer; dropped it: {error}"
@@ -359,7 +359,7 @@ impl Lane {
             () = sleep_until(until) => {}
             _ = renewal.changed() => {}
             _ = calls.changed() => {}
-            () = peer.wait_until_left() => {}
+            () = peer.wait_until_removed() => {}
         }
     }
 

@@ -47,7 +47,7 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 use super::limits::{DISTRO_QUEUE_BYTES, FORWARD_QUEUE_BYTES};
 use frame_queue::FrameQueue;
-pub(super) use links::LinkHub;
+pub(super) use links::LinkManager;
 pub use links::{LinkCounts, LinkStatus, Links};
 
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
@@ -78,7 +78,7 @@ impl LinkKind {
         }
     }
 
-    fn queue_bytes(self) -> usize {
+    fn queue_bytes_max(self) -> usize {
         match self {
             LinkKind::Distro => DISTRO_QUEUE_BYTES,
             LinkKind::Forward => FORWARD_QUEUE_BYTES,
@@ -170,7 +170,7 @@ impl Link {
             kind,
             peer,
             epoch,
-            queue: FrameQueue::new(kind.queue_bytes()),
+            queue: FrameQueue::new(kind.queue_bytes_max()),
             closing: CancellationToken::new(),
             ended: CancellationToken::new(),
         }))
@@ -220,7 +220,7 @@ impl Link {
         self.0.closing.cancelled()
     }
 
-    fn wait_until_ended(&self) -> WaitForCancellationFuture<'_> {
+    fn wait_until_closed(&self) -> WaitForCancellationFuture<'_> {
         self.0.ended.cancelled()
     }
 }

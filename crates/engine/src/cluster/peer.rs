@@ -97,7 +97,7 @@ pub struct LaneStatus {
 }
 
 /// Arguments to create a peer.
-pub(super) struct PeerParts {
+pub(super) struct PeerParams {
     pub(super) id: NodeId,
     pub(super) incarnation: Incarnation,
     pub(super) address: String,
@@ -107,9 +107,9 @@ pub(super) struct PeerParts {
 }
 
 impl Peer {
-    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::mark_as_left`].
-    pub(super) fn start(parts: PeerParts, shutdown: &Shutdown) -> Arc<Peer> {
-        let PeerParts {
+    /// Starts the peer's lanes, one connection task per message class. They stop on `shutdown` or [`Peer::mark_removed`].
+    pub(super) fn start(parts: PeerParams, shutdown: &Shutdown) -> Arc<Peer> {
+        let PeerParams {
             id,
             incarnation,
             address,
@@ -171,7 +171,7 @@ impl Peer {
     }
 
     /// Returns true on the first call only; that caller starts the Distro and forwarding streams to this peer.
-    pub(super) fn try_claim_link_start(&self) -> bool {
+    pub(super) fn try_mark_links_started(&self) -> bool {
         !self.links_started.swap(true, Ordering::AcqRel)
     }
 
@@ -235,7 +235,7 @@ impl Peer {
             .iter()
             .find_map(|lane| lock(&lane.plaintext_reason).clone());
         let token = &self.credentials.token;
-        let prefers = token.tls().is_some_and(|tls| !tls.is_required());
+        let prefers = token.tls_connector().is_some_and(|tls| !tls.is_required());
         let calls = prefers && arrival.is_plaintext && token.dial_hints().get(&self.address()).uses_tls;
         called.or_else(|| {
             calls.then(|| "the peer does not use TLS for its own connections (RNACOS_PEER_TLS)".to_owned())
@@ -253,22 +253,22 @@ impl Peer {
     }
 
     /// Whether the connection for control messages is established, so that heartbeats reach the peer.
-    pub(super) fn is_up(&self) -> bool {
+    pub(super) fn is_connected(&self) -> bool {
         self.lanes.iter().any(|lane| {
             lane.class == MessageClass::Control && lane.connected.load(std::sync::atomic::Ordering::Acquire)
         })
     }
 
     /// Marks the node as no longer a member. The connections to it close after sending their queued messages.
-    pub(super) fn mark_as_left(&self) {
+    pub(super) fn mark_removed(&self) {
         self.leaving.cancel();
     }
 
-    pub(super) fn has_left(&self) -> bool {
+    pub(super) fn is_removed(&self) -> bool {
         self.leaving.is_cancelled()
     }
 
-    pub(super) async fn wait_until_left(&self) {
+    pub(super) async fn wait_until_removed(&self) {
         self.leaving.cancelled().await;
     }
 

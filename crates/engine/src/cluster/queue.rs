@@ -53,7 +53,7 @@ impl Queue {
             let fits = was_empty || state.bytes + weight <= self.bytes_max;
             if !state.open || !fits {
                 drop(state);
-                return self.count_lost(1);
+                return self.record_lost_messages(1);
             }
             state.bytes += weight;
             state.messages.push_back((weight, message));
@@ -93,7 +93,7 @@ impl Queue {
     ///
     /// # Cancel safety
     /// Cancel safe. For a single reader only.
-    pub(super) async fn wait_for_loss(&self) {
+    pub(super) async fn wait_for_dropped_message(&self) {
         self.lost.notified().await;
     }
 
@@ -111,12 +111,12 @@ impl Queue {
             std::mem::take(&mut state.messages).len() as u64
         };
         if dropped > 0 {
-            self.count_lost(dropped);
+            self.record_lost_messages(dropped);
         }
     }
 
     /// Counts messages that were in flight on a failed connection.
-    pub(super) fn count_lost(&self, messages: u64) {
+    pub(super) fn record_lost_messages(&self, messages: u64) {
         self.dropped.fetch_add(messages, Ordering::Relaxed);
         self.lost.notify_one();
     }

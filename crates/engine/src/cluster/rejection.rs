@@ -176,7 +176,7 @@ impl HandshakeRejection {
     }
 
     /// Returns whether the rejection persists until an operator stops a node or changes its settings.
-    pub(super) fn needs_operator(&self) -> bool {
+    pub(super) fn needs_operator_action(&self) -> bool {
         matches!(
             self,
             HandshakeRejection::OtherCluster { .. }
@@ -231,7 +231,7 @@ impl HandshakeRejection {
             let known = Identity {
                 boot,
                 address: address.to_owned(),
-                ..Identity::operator()
+                ..Identity::for_cli_command()
             };
             Some(known.to_proto())
         };
@@ -262,7 +262,7 @@ impl HandshakeRejection {
         target: &ExpectedPeer,
     ) -> HandshakeRejection {
         let server = rejected.door.clone().and_then(Identity::from_proto);
-        let server = server.unwrap_or_else(Identity::operator);
+        let server = server.unwrap_or_else(Identity::for_cli_command);
         let (node, incarnation) = (server.node_id, server.incarnation);
         match rejected.reason {
             16 => HandshakeRejection::Version {
@@ -283,7 +283,7 @@ impl HandshakeRejection {
             21 => HandshakeRejection::SameNode(node),
             22 | 23 => {
                 let known = rejected.known.clone().and_then(Identity::from_proto);
-                let known = known.unwrap_or_else(Identity::operator);
+                let known = known.unwrap_or_else(Identity::for_cli_command);
                 HandshakeRejection::from_boot_conflict(rejected, caller, known)
             }
             number => match u8::try_from(number) {

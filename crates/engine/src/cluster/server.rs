@@ -138,7 +138,7 @@ impl PeerServer {
     }
 
     /// Connection and message counters since the start of the process.
-    pub fn counts(&self) -> &PeerServerCounters {
+    pub fn counters(&self) -> &PeerServerCounters {
         &self.counts
     }
 
@@ -207,7 +207,7 @@ impl InboundConnection {
     }
 
     /// Attaches the handle for pinging the caller. Called by the task that drives the connection.
-    pub fn attach_pings(&self, pings: PingPong) {
+    pub fn attach_ping_handle(&self, pings: PingPong) {
         if let Ok(mut place) = self.pings.try_lock() {
             *place = Some(pings);
         }
@@ -259,13 +259,13 @@ impl InboundConnection {
                 Ok(Box::pin(self.clone().handle_call(from, exchange)))
             }
             PeerAuthState::Authenticated(from) if from.kind == CallerKind::Member => {
-                self.route_link(from, exchange)
+                self.route_link_request(from, exchange)
             }
             _ => Err(Box::new(exchange)),
         }
     }
 
-    fn route_link(
+    fn route_link_request(
         &self,
         from: Arc<PeerIdentity>,
         exchange: PeerRequestExchange,
@@ -324,7 +324,7 @@ impl InboundConnection {
             return Ok(None);
         }
         let (channel, is_remote) = (self.channel.get(), !(self.server.is_local)(self.remote.ip()));
-        let needs_tls = self.server.token.tls().is_some_and(|tls| tls.is_required());
+        let needs_tls = self.server.token.tls_connector().is_some_and(|tls| tls.is_required());
         if needs_tls && is_remote && channel.is_none() {
             self.server.log_failure(
                 self.remote,
@@ -344,7 +344,7 @@ impl InboundConnection {
             return Err(StreamError::BadFrame);
         };
         let server = self.server.local.get();
-        let token = &self.server.token.bound_to_channel(channel);
+        let token = &self.server.token.bound_to_tls_session(channel);
         let mut verdict = handshake::verify_hello(token, &server, &challenge, &proof, &hello);
         if let (Ok(_), Some((CallerKind::Member, caller, _))) = (&verdict.result, &verdict.caller)
             && let Err(rejected) = self.server.known_boots.check_caller(self, caller).await
@@ -419,7 +419,7 @@ impl InboundConnection {
         if let Some(silent) = self.server.rejected_callers.record(who, clock::now()) {
             let (node, address) = (peer.identity.node_id.0, &peer.identity.address);
             let (kind, remote) = (peer.kind, self.remote);
-            if rejected.needs_operator() {
+            if rejected.needs_operator_action() {
                 warn!(
                     node,
                     address,
@@ -525,7 +525,7 @@ impl InboundConnection {
         let mut body = request.into_body();
         let work = async {
             let bytes = read_all(&mut body, CALL_BYTES_MAX).await?;
-            let reply = self.call(&from, &bytes).await;
+            let reply = self.execute_call(&from, &bytes).await;
             let mut stream = respond.send_response(Response::new(()), false)?;
             send_all(&mut stream, Bytes::from(reply.encode()), true).await
         };
@@ -546,7 +546,7 @@ impl InboundConnection {
         }
     }
 
-    async fn call(&self, from: &PeerIdentity, bytes: &[u8]) -> CallReply {
+    async fn execute_call(&self, from: &PeerIdentity, bytes: &[u8]) -> CallReply {
         let call = match Call::decode(bytes) {
             Ok(call) => call,
             Err(error @ CallDecodeError::Unknown) => {

@@ -91,7 +91,7 @@ pub(super) async fn read_all(body: &mut RecvStream, bytes_max: usize) -> Result<
 /// The next handshake frame of a stream. `buffer` keeps bytes that follow it.
 pub(super) async fn next_frame(body: &mut RecvStream, buffer: &mut BytesMut) -> Result<Frame, StreamError> {
     loop {
-        if let Some(frame) = Frame::take(buffer).map_err(|_| StreamError::BadFrame)? {
+        if let Some(frame) = Frame::take_from_buffer(buffer).map_err(|_| StreamError::BadFrame)? {
             return Ok(frame);
         }
         let chunk = next_chunk(body).await?.ok_or(StreamError::Ended)?;

@@ -83,7 +83,7 @@ impl ClusterToken {
     }
 
     /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
-    pub fn for_command(settings: &settings::Cluster) -> ClusterToken {
+    pub fn for_cli_command(settings: &settings::Cluster) -> ClusterToken {
         ClusterToken::from_settings(settings, settings.peer_tls.as_ref().map(Connector::for_command))
     }
 
@@ -118,17 +118,17 @@ impl ClusterToken {
     }
 
     /// Number of tokens. More than one during token rotation.
-    pub fn count(&self) -> usize {
+    pub fn secret_count(&self) -> usize {
         self.secrets.len() - self.alternative_count
     }
 
     /// Returns whether the token at this index is being rotated out.
     pub(super) fn is_being_rotated_out(&self, place: usize) -> bool {
-        (1..self.count()).contains(&place)
+        (1..self.secret_count()).contains(&place)
     }
 
     /// Opens TLS connections to other nodes; `None` for connections without TLS.
-    pub(super) fn tls(&self) -> Option<&Connector> {
+    pub(super) fn tls_connector(&self) -> Option<&Connector> {
         self.tls.as_ref()
     }
 
@@ -139,7 +139,7 @@ impl ClusterToken {
 
     /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
-    pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
+    pub(super) fn secret_indices_to_try(&self, address: &str) -> Vec<usize> {
         let accepted = self.dial_hints.get(address).secret_index;
         let first = if self.is_being_rotated_out(accepted) {
             0
@@ -162,7 +162,7 @@ impl ClusterToken {
 
     /// Returns a token whose proofs are only valid within one TLS session, so that a man in the middle cannot relay
     /// them. Has no effect without a token.
-    pub(super) fn bound_to_channel(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
+    pub(super) fn bound_to_tls_session(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
         let Some(channel) = channel else {
             return self.clone();
         };
@@ -307,8 +307,8 @@ mod tests {
         assert!(!is_proof(&ClusterToken::new("another"), &nonce, b"hello", &proof));
         assert!(!is_proof(&ClusterToken::unset(), &nonce, b"hello", &proof));
         let (here, there) = (
-            token.bound_to_channel(Some(&[1; 32])),
-            token.bound_to_channel(Some(&[2; 32])),
+            token.bound_to_tls_session(Some(&[1; 32])),
+            token.bound_to_tls_session(Some(&[2; 32])),
         );
         let bound = here.caller_proof(&nonce, b"hello");
         assert!(is_proof(&here, &nonce, b"hello", &bound));
@@ -350,24 +350,24 @@ mod tests {
         }
         assert!(secrets("").is_empty());
         let quoted = ClusterToken::new("a-secret").with_quoted_form(Some("'a-secret'"));
-        assert_eq!((quoted.count(), quoted.secret_order("a:1")), (1, vec![0, 1]));
+        assert_eq!((quoted.secret_count(), quoted.secret_indices_to_try("a:1")), (1, vec![0, 1]));
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
-            .map(|text| ClusterToken::new(text).count());
+            .map(|text| ClusterToken::new(text).secret_count());
         assert_eq!(counts, [2, 1, 1, 0]);
     }
 
     #[test]
     fn accepted_token_is_tried_first_unless_rotated_out() {
         let token = ClusterToken::new("new-secret,old-secret");
-        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
         token.dial_hints().record_accepted_secret("a:1", 1);
-        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
         token.dial_hints().record_accepted_secret("a:1", 2);
         assert_eq!(
-            (token.secret_order("a:1"), token.secret_order("b:1")),
+            (token.secret_indices_to_try("a:1"), token.secret_indices_to_try("b:1")),
             (vec![2, 0, 1], vec![0, 1, 2])
         );
-        assert_eq!(ClusterToken::unset().secret_order("a:1"), [0]);
+        assert_eq!(ClusterToken::unset().secret_indices_to_try("a:1"), [0]);
     }
 
     #[test]

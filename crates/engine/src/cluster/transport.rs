@@ -16,10 +16,10 @@ use super::client::{CallError, PeerClient};
 use super::dial::Credentials;
 use super::identity::{ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{DIAL_TIMEOUT, FORWARD_BYTES_MAX, NON_MEMBER_PEERS_MAX};
-use super::link::LinkHub;
-use super::peer::{InboundSecurity, Peer, PeerConnectionStatus, PeerParts};
+use super::link::LinkManager;
+use super::peer::{InboundSecurity, Peer, PeerConnectionStatus, PeerParams};
 use super::service::PeerService;
-use super::wire::accounted_size_bytes;
+use super::wire::estimated_size_bytes;
 use crate::clock;
 use crate::shutdown::Shutdown;
 
@@ -37,7 +37,7 @@ struct TransportState {
     /// Number of messages to unknown nodes.
     unknown: AtomicU64,
     /// Manager of the bidirectional peer streams, notified of membership changes. Weak, because it owns this transport.
-    links: OnceLock<Weak<LinkHub>>,
+    links: OnceLock<Weak<LinkManager>>,
     shutdown: Shutdown,
 }
 
@@ -89,7 +89,7 @@ impl Transport {
             debug!(to = to.0, "dropped message to a node with an unknown address");
             return;
         };
-        if accounted_size_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {
+        if estimated_size_bytes(&message) > FORWARD_BYTES_MAX && matches!(message.body, Body::Forward(_)) {
             split_forwarded_proposals(message)
                 .into_iter()
                 .for_each(|message| enqueue_message(peer, message));
@@ -110,20 +110,20 @@ impl Transport {
                         peer
                     }
                     other => {
-                        other.iter().for_each(|peer| peer.mark_as_left());
+                        other.iter().for_each(|peer| peer.mark_removed());
                         self.start_peer(member, false)
                     }
                 };
                 routes.members.insert(member.id, peer);
                 routes.remove_non_member_if_joined(member);
             }
-            before.values().for_each(|peer| peer.mark_as_left());
+            before.values().for_each(|peer| peer.mark_removed());
         });
         self.update_links();
     }
 
     /// Subscribes the manager of bidirectional peer streams to membership changes. Must be called only once.
-    pub(super) fn attach_links(&self, links: &Arc<LinkHub>) {
+    pub(super) fn attach_links(&self, links: &Arc<LinkManager>) {
         let first = self.0.links.set(Arc::downgrade(links));
         assert!(first.is_ok(), "Transport::attach_links must be called only once");
         // Report the members that were already set. `set_members` reports later changes.
@@ -208,7 +208,7 @@ impl Transport {
                     guest.peer.set_address(address);
                     return;
                 }
-                guest.peer.mark_as_left();
+                guest.peer.mark_removed();
             }
             routes.evict_non_member_if_full();
             let peer = self.start_peer(
@@ -246,14 +246,14 @@ impl Transport {
             }
             guest.connections = guest.connections.saturating_sub(1);
             if guest.connections == 0 {
-                guest.peer.mark_as_left();
+                guest.peer.mark_removed();
                 routes.non_members.remove(&id);
             }
         });
     }
 
     fn start_peer(&self, member: &Member, is_non_member: bool) -> Arc<Peer> {
-        let parts = PeerParts {
+        let parts = PeerParams {
             id: member.id,
             incarnation: member.incarnation,
             address: member.address.clone(),
@@ -283,7 +283,7 @@ impl Routes {
     fn peer(&self, id: NodeId) -> Option<&Peer> {
         let guest = self.non_members.get(&id).map(|guest| &*guest.peer);
         match self.members.get(&id) {
-            Some(member) if guest.is_none() || member.is_up() => Some(member),
+            Some(member) if guest.is_none() || member.is_connected() => Some(member),
             _ => guest,
         }
     }
@@ -295,7 +295,7 @@ impl Routes {
             .is_some_and(|guest| guest.peer.incarnation() == member.incarnation)
             && let Some(guest) = self.non_members.remove(&member.id)
         {
-            guest.peer.mark_as_left();
+            guest.peer.mark_removed();
         }
     }
 
@@ -310,14 +310,14 @@ impl Routes {
                 return;
             };
             if let Some(guest) = self.non_members.remove(&oldest) {
-                guest.peer.mark_as_left();
+                guest.peer.mark_removed();
             }
         }
     }
 }
 
 fn enqueue_message(peer: &Peer, message: Message) {
-    let weight = accounted_size_bytes(&message);
+    let weight = estimated_size_bytes(&message);
     peer.enqueue(message, weight);
 }
 

@@ -63,7 +63,7 @@ pub enum DecodeError {
 }
 
 /// The size of a message as counted against queue limits: the payload plus a fixed overhead.
-pub fn accounted_size_bytes(message: &Message) -> usize {
+pub fn estimated_size_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
         Body::Snapshot(chunk) => chunk.data.len() + 64 * chunk.meta.configuration.members.len(),
@@ -82,7 +82,7 @@ pub fn accounted_size_bytes(message: &Message) -> usize {
 /// [`EncodeError::TooLarge`]; `out` is left unchanged.
 pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
     let start = out.len();
-    out.reserve(accounted_size_bytes(message));
+    out.reserve(estimated_size_bytes(message));
     out.put_bytes(0, 2 * LENGTH_BYTES);
     let head = message::to_proto(message);
     let head_bytes = head.encoded_len();
@@ -117,7 +117,7 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
         .ok_or(DecodeError::Malformed("the raft message header is longer than its frame"))?;
-    check_size(head)?;
+    check_header_size(head)?;
     let head = pb::Message::decode(head)?;
     let carries_tail = matches!(
         head.body,
@@ -144,7 +144,7 @@ const FORWARD_FIELD: u32 = 26;
 const BODY_FIELDS: std::ops::RangeInclusive<u32> = 16..=31;
 
 /// Rejects a protobuf header that would need too much memory, before it is parsed.
-fn check_size(head: &[u8]) -> Result<(), DecodeError> {
+fn check_header_size(head: &[u8]) -> Result<(), DecodeError> {
     let mut rest = head;
     while !rest.is_empty() {
         let (number, kind) = decode_key(&mut rest)?;
@@ -227,7 +227,7 @@ impl MessageFrameDecoder {
     fn missing_bytes(&self) -> Result<usize, DecodeError> {
         match self.partial.first_chunk::<LENGTH_BYTES>() {
             None => Ok(LENGTH_BYTES - self.partial.len()),
-            Some(length) => Ok(LENGTH_BYTES + checked_length(length)? - self.partial.len()),
+            Some(length) => Ok(LENGTH_BYTES + parse_frame_length(length)? - self.partial.len()),
         }
     }
 }
@@ -239,10 +239,10 @@ fn split_frame(bytes: &[u8]) -> Result<Option<FrameAndRest<'_>>, DecodeError> {
     let Some((length, rest)) = bytes.split_first_chunk::<LENGTH_BYTES>() else {
         return Ok(None);
     };
-    Ok(rest.split_at_checked(checked_length(length)?))
+    Ok(rest.split_at_checked(parse_frame_length(length)?))
 }
 
-fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
+fn parse_frame_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > FRAME_BYTES_MAX {
         return Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB"));

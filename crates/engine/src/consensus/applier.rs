@@ -36,7 +36,7 @@ pub(super) struct Applier {
 }
 
 /// Dependencies of the applier thread.
-pub(super) struct ApplierParts {
+pub(super) struct ApplierParams {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
     /// Write session of this process, which deduplicates proposals. Only its operations have callers waiting on
@@ -51,7 +51,7 @@ pub(super) struct ApplierParts {
 }
 
 impl Applier {
-    pub(super) fn start(parts: ApplierParts) -> std::io::Result<Applier> {
+    pub(super) fn start(parts: ApplierParams) -> std::io::Result<Applier> {
         let (work, queue) = mpsc::channel(APPLIER_QUEUE_MAX);
         let worker = ApplierWorker {
             parts,
@@ -70,7 +70,7 @@ impl Applier {
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
+    pub(super) fn weak_sender(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
         self.work.as_ref().map(mpsc::Sender::downgrade)
     }
 
@@ -97,7 +97,7 @@ impl Applier {
 }
 
 struct ApplierWorker {
-    parts: ApplierParts,
+    parts: ApplierParams,
     bytes_since_compaction: usize,
     /// The last compaction index that was reported to the node loop.
     compacted: Index,
@@ -164,14 +164,14 @@ impl ApplierWorker {
             ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
             ApplierTask::Install(meta) => self.install_snapshot(meta)?,
             ApplierTask::CreateSnapshot => self.create_snapshot(),
-            ApplierTask::Compact if self.is_corrupt() => {}
+            ApplierTask::Compact if self.is_state_corrupt() => {}
             ApplierTask::Compact => self.sync_for_compaction(),
         }
         Ok(())
     }
 
     /// Whether the state machine data is corrupt. The log is then not compacted, since it may be needed for a rebuild.
-    fn is_corrupt(&self) -> bool {
+    fn is_state_corrupt(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
 
@@ -203,9 +203,9 @@ impl ApplierWorker {
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
         if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTIONS_PER_SYNC_INTERVAL
-            && !self.is_corrupt()
+            && !self.is_state_corrupt()
         {
-            self.compact();
+            self.allow_log_compaction();
         }
         Ok(())
     }
@@ -213,7 +213,7 @@ impl ApplierWorker {
     /// Allows log compaction up to the index that the state has stored durably. Under load that index advances on its
     /// own, since rows are stored in large batches. The state is synced explicitly only if the index has not advanced
     /// for a long time.
-    fn compact(&mut self) {
+    fn allow_log_compaction(&mut self) {
         let durable = self.parts.state.tables().durable_position().id.index;
         if durable > self.compacted {
             (self.compacted, self.bytes_since_compaction) = (durable, 0);
@@ -306,7 +306,7 @@ impl ApplierWorker {
         }
         let snapshotting = self.snapshotting.clone();
         let view = self.parts.state.tables().view();
-        let configuration = self.parts.state.configuration();
+        let configuration = self.parts.state.raft_configuration();
         let snapshots = self.parts.snapshots.clone();
         let events = self.parts.events.clone();
         let spawned = std::thread::Builder::new()

@@ -30,7 +30,7 @@ const NEXT_WRITE_WAIT_MAX: Duration = Duration::from_millis(8);
 
 /// Batching state of a leader.
 #[derive(Debug, Default)]
-pub(super) struct RoundBatcher {
+pub(super) struct WriteBatcher {
     /// When the oldest batched write began to wait; `None` if there is none.
     batching_since: Option<Instant>,
     phase: BatchingPhase,
@@ -47,9 +47,9 @@ enum BatchingPhase {
     Expecting { writes: usize, until: Instant },
 }
 
-impl RoundBatcher {
+impl WriteBatcher {
     /// True if the batched writes must be appended now. Must be called in each iteration of the node loop.
-    pub(super) fn is_due(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
+    pub(super) fn should_flush(&mut self, gathered: usize, is_committing: bool, now: Instant) -> bool {
         if let BatchingPhase::Committing { writes, since } = self.phase
             && !is_committing
         {
@@ -107,36 +107,36 @@ mod tests {
 
     #[test]
     fn small_batch_waits_only_for_commit_with_timeout() {
-        let (mut rounds, at) = (RoundBatcher::default(), test_clock());
-        assert!(rounds.is_due(1, false, at(0)));
-        assert!(!rounds.is_due(1, true, at(1)));
-        assert!(rounds.is_due(2, false, at(2)), "the first round is committed");
-        assert!(!rounds.is_due(1, true, at(3)));
+        let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+        assert!(rounds.should_flush(1, false, at(0)));
+        assert!(!rounds.should_flush(1, true, at(1)));
+        assert!(rounds.should_flush(2, false, at(2)), "the first round is committed");
+        assert!(!rounds.should_flush(1, true, at(3)));
         assert_eq!(rounds.next_deadline(), Some(at(8)));
-        assert!(rounds.is_due(1, true, at(8)), "members that are far away");
+        assert!(rounds.should_flush(1, true, at(8)), "members that are far away");
         assert_eq!(rounds.next_deadline(), None);
-        assert!(rounds.is_due(ROUND_WRITES_MAX, true, at(9)));
+        assert!(rounds.should_flush(ROUND_WRITES_MAX, true, at(9)));
     }
 
     #[test]
     fn clients_of_large_batch_are_batched_together_again() {
-        let (mut rounds, at) = (RoundBatcher::default(), test_clock());
-        assert!(rounds.is_due(12, false, at(0)));
-        assert!(!rounds.is_due(10, false, at(2)), "nine of twelve are expected");
-        assert!(!rounds.is_due(18, false, at(3)));
-        assert!(rounds.is_due(19, false, at(3)));
+        let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+        assert!(rounds.should_flush(12, false, at(0)));
+        assert!(!rounds.should_flush(10, false, at(2)), "nine of twelve are expected");
+        assert!(!rounds.should_flush(18, false, at(3)));
+        assert!(rounds.should_flush(19, false, at(3)));
     }
 
     #[test]
     fn clients_that_stop_writing_delay_next_batch_only_briefly() {
         for (committed, end) in [(1, 3), (100, 108)] {
-            let (mut rounds, at) = (RoundBatcher::default(), test_clock());
-            assert!(rounds.is_due(20, false, at(0)));
-            assert!(!rounds.is_due(0, false, at(committed)));
+            let (mut rounds, at) = (WriteBatcher::default(), test_clock());
+            assert!(rounds.should_flush(20, false, at(0)));
+            assert!(!rounds.should_flush(0, false, at(committed)));
             assert_eq!(rounds.next_deadline(), None, "an idle leader needs no timer");
-            assert!(!rounds.is_due(1, false, at(committed)));
+            assert!(!rounds.should_flush(1, false, at(committed)));
             assert_eq!(rounds.next_deadline(), Some(at(end)));
-            assert!(rounds.is_due(1, false, at(end)));
+            assert!(rounds.should_flush(1, false, at(end)));
         }
     }
 }

@@ -7,7 +7,7 @@ use raft::{Change, EntryId, Index, NodeId, ReadId, Refusal};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::pending::{OperationTicket, PendingOperations};
+use super::pending::{PendingOperationId, PendingOperations};
 use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
 use domain::model::OperationId;
@@ -69,7 +69,7 @@ pub enum ReadError {
 /// A request to the node loop.
 #[derive(Debug)]
 pub(crate) enum NodeRequest {
-    Propose(OperationTicket),
+    Propose(PendingOperationId),
     Read {
         id: ReadId,
         reply: oneshot::Sender<Result<Index, Refusal>>,
@@ -148,7 +148,7 @@ impl Handle {
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
         self.wait_for_session(deadline).await?;
-        let essential = command.frees_space();
+        let essential = command.is_allowed_on_full_disk();
         let session = self.shared.session;
         let (ticket, outcome) = self.shared.pending.register(essential, |counter, watermark| {
             command.encode_with_access_revision(
@@ -158,7 +158,7 @@ impl Handle {
                 watermark,
             )
         })?;
-        let cancelled = AbandonGuard {
+        let cancelled = PendingOperationGuard {
             pending: &self.shared.pending,
             ticket: Some(ticket),
         };
@@ -185,7 +185,7 @@ impl Handle {
         }
         match self.status().space {
             raft::DiskSpaceLevel::Ample => Ok(()),
-            raft::DiskSpaceLevel::Low if command.frees_space() => Ok(()),
+            raft::DiskSpaceLevel::Low if command.is_allowed_on_full_disk() => Ok(()),
             raft::DiskSpaceLevel::Low | raft::DiskSpaceLevel::Critical => Err(ProposeError::LowOnSpace),
         }
     }
@@ -206,8 +206,8 @@ impl Handle {
                 Ok(Ok(index)) => {
                     return self.wait_applied(index, deadline).await;
                 }
-                Ok(Err(ReadRoundError::Failed(error))) => return Err(error),
-                Ok(Err(ReadRoundError::Retry)) => {
+                Ok(Err(ReadIndexRoundError::Failed(error))) => return Err(error),
+                Ok(Err(ReadIndexRoundError::Retry)) => {
                     // No leader is known. Wait for a status change instead of retrying in a busy loop.
                     let mut status = self.shared.status.clone();
                     status.mark_unchanged();
@@ -345,54 +345,54 @@ impl Handle {
             biased;
             opened = tokio::time::timeout_at(deadline, open.wait_for(|open| *open)) => match opened {
                 Ok(Ok(_)) => Ok(()),
-                Ok(Err(_closed)) => Err(self.closed_reason()),
-                Err(_late) => Err(self.closed_reason()),
+                Ok(Err(_closed)) => Err(self.stopped_error()),
+                Err(_late) => Err(self.stopped_error()),
             },
             // The write session cannot be opened until there is free disk space, so fail instead of waiting.
             Ok(_) = status.wait_for(|status| status.is_full()) => Err(ProposeError::LowOnSpace),
         }
     }
 
-    fn closed_reason(&self) -> ProposeError {
+    fn stopped_error(&self) -> ProposeError {
         match &self.status().failure {
             Some(reason) => ProposeError::Failed(reason.clone()),
             None => ProposeError::NoLeader,
         }
     }
 
-    async fn run_read_index_round(&self) -> Result<Index, ReadRoundError> {
+    async fn run_read_index_round(&self) -> Result<Index, ReadIndexRoundError> {
         let id = ReadId(self.shared.reads.fetch_add(1, Ordering::Relaxed) + 1);
         let (reply, index) = oneshot::channel();
         match self.shared.requests.try_send(NodeRequest::Read { id, reply }) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => {
-                return Err(ReadRoundError::Failed(ReadError::Overloaded));
+                return Err(ReadIndexRoundError::Failed(ReadError::Overloaded));
             }
             Err(mpsc::error::TrySendError::Closed(_)) => {
-                return Err(ReadRoundError::Failed(ReadError::Stopping));
+                return Err(ReadIndexRoundError::Failed(ReadError::Stopping));
             }
         }
         match index.await {
             Ok(Ok(index)) => Ok(index),
-            Ok(Err(Refusal::Overloaded)) => Err(ReadRoundError::Failed(ReadError::Overloaded)),
-            Ok(Err(_passing)) => Err(ReadRoundError::Retry),
-            Err(_loop_gone) => Err(ReadRoundError::Failed(ReadError::Stopping)),
+            Ok(Err(Refusal::Overloaded)) => Err(ReadIndexRoundError::Failed(ReadError::Overloaded)),
+            Ok(Err(_passing)) => Err(ReadIndexRoundError::Retry),
+            Err(_loop_gone) => Err(ReadIndexRoundError::Failed(ReadError::Stopping)),
         }
     }
 }
 
-enum ReadRoundError {
+enum ReadIndexRoundError {
     Retry,
     Failed(ReadError),
 }
 
 /// Guard that removes a pending operation if its writer stops waiting.
-struct AbandonGuard<'a> {
+struct PendingOperationGuard<'a> {
     pending: &'a PendingOperations,
-    ticket: Option<OperationTicket>,
+    ticket: Option<PendingOperationId>,
 }
 
-impl AbandonGuard<'_> {
+impl PendingOperationGuard<'_> {
     fn abandon_operation(mut self) -> ProposeError {
         match self.ticket.take() {
             Some(ticket) if self.pending.abandon(ticket) => ProposeError::NoLeader,
@@ -405,7 +405,7 @@ impl AbandonGuard<'_> {
     }
 }
 
-impl Drop for AbandonGuard<'_> {
+impl Drop for PendingOperationGuard<'_> {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
             self.pending.abandon(ticket);

@@ -45,7 +45,7 @@ impl LogLoader {
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<LoadRequest>> {
+    pub(super) fn weak_sender(&self) -> Option<mpsc::WeakSender<LoadRequest>> {
         self.loads.as_ref().map(mpsc::Sender::downgrade)
     }
 

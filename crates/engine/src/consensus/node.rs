@@ -18,17 +18,17 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raft::{
     Body, DiskSpaceLevel, Effects, EntryId, Identity, Index, Input, LoadId, LoadResult, Message, NodeId,
-    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Token,
+    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotTask, Token,
 };
 use storage::{LogReader, LogWriter, SnapshotRejection, Snapshots, WriterEvent, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::applier::{Applier, ApplierParts, ApplierTask};
-use super::batching::RoundBatcher;
+use super::applier::{Applier, ApplierParams, ApplierTask};
+use super::batching::WriteBatcher;
 use super::handle::{Handle, HandleState, NodeRequest, ProposeError, REQUESTS_MAX};
 use super::loader::LogLoader;
-use super::pending::{PendingOperations, ReadyAttempt, request_id_base};
+use super::pending::{PendingOperations, ProposalAttempt, request_id_base};
 use super::queues::{Inbox, InboxCounters, MESSAGES_MAX, MessageBatch, QueueGauges};
 use super::status::{self, Counts, NodeStatus};
 use super::ticks::{TICK, TickTimer};
@@ -82,7 +82,7 @@ pub(super) enum NodeEvent {
 }
 
 /// Arguments for starting a node.
-pub struct NodeParts {
+pub struct NodeParams {
     /// Settings of the raft core.
     pub config: raft::Config,
     /// ID, incarnation and boot number (restart counter) of this node.
@@ -110,7 +110,7 @@ pub struct NodeParts {
     pub shutdown: Shutdown,
 }
 
-impl std::fmt::Debug for NodeParts {
+impl std::fmt::Debug for NodeParams {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("NodeParts")
             .field("identity", &self.identity)
@@ -152,7 +152,7 @@ pub struct Node {
     /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
     /// Decides how long local and forwarded writes are batched before they are proposed.
-    rounds: RoundBatcher,
+    rounds: WriteBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
     space: DiskSpaceLevel,
@@ -191,8 +191,8 @@ impl Node {
     ///
     /// # Errors
     /// The core rejects its settings, or a thread could not be started.
-    pub fn start(parts: NodeParts) -> anyhow::Result<(Node, Handle, Inbox)> {
-        let NodeParts {
+    pub fn start(parts: NodeParams) -> anyhow::Result<(Node, Handle, Inbox)> {
+        let NodeParams {
             mut config,
             identity,
             recovered,
@@ -213,7 +213,7 @@ impl Node {
             counter: 0,
         };
         let applied_at_start = recovered.applied;
-        seeded::enable_in_raft(&mut config);
+        seeded::inject_raft_bug(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
         let (message_sender, messages) = mpsc::channel(MESSAGES_MAX);
         let (unreachable_sender, unreachable) = mpsc::channel(MESSAGES_MAX);
@@ -224,7 +224,7 @@ impl Node {
         let pending = Arc::new(PendingOperations::new(&identity));
         let log = start_log_writer(writer, transport.clone(), event_sender.clone())?;
         let loader = LogLoader::start(reader, snapshots.clone(), event_sender.clone())?;
-        let applier = Applier::start(ApplierParts {
+        let applier = Applier::start(ApplierParams {
             state,
             snapshots,
             session,
@@ -243,8 +243,8 @@ impl Node {
             messages: inbox.messages.downgrade(),
             inbox: Arc::clone(&inbox.load),
             events: events_weak,
-            apply: applier.queue(),
-            load: loader.queue(),
+            apply: applier.weak_sender(),
+            load: loader.weak_sender(),
             log: log.metrics(),
             submitted: Arc::clone(&submitted),
         };
@@ -296,7 +296,7 @@ impl Node {
             role,
             proposals: Vec::new(),
             forwards: Vec::new(),
-            rounds: RoundBatcher::default(),
+            rounds: WriteBatcher::default(),
             readers: Vec::new(),
             status,
             space: DiskSpaceLevel::Ample,
@@ -337,7 +337,7 @@ impl Node {
                 Some(peer) = self.unreachable.recv() => turn.unreachable.push(peer),
                 Some(request) = self.requests.recv() => turn.requests.push(request),
             }
-            if turn.is_bursty() {
+            if turn.has_bursty_inputs() {
                 // Requests and messages often arrive in bursts. Let ready tasks run first and add their inputs to this
                 // iteration, so that all share one write and one message per peer.
                 tokio::task::yield_now().await;
@@ -437,7 +437,7 @@ impl Node {
 
     fn process_inputs(&mut self, turn: &mut InputBatch) {
         self.deliver_ticks();
-        self.is_published &= !turn.is_bursty() && turn.unreachable.is_empty();
+        self.is_published &= !turn.has_bursty_inputs() && turn.unreachable.is_empty();
         for event in turn.events.drain(..) {
             self.on_event(event);
         }
@@ -457,7 +457,7 @@ impl Node {
         for request in turn.requests.drain(..) {
             self.on_request(request);
         }
-        if self.is_round_due() {
+        if self.should_flush_batch() {
             for message in self.forwards.drain(..) {
                 self.raft.step(Input::Message(message));
             }
@@ -473,11 +473,11 @@ impl Node {
     }
 
     /// True if the batched writes should be passed to the core now.
-    fn is_round_due(&mut self) -> bool {
+    fn should_flush_batch(&mut self) -> bool {
         // Only a leader with followers batches writes. Followers forward immediately. On a single node, writes that
         // arrive during an fsync share the next fsync anyway.
         if self.status.borrow().raft.peers.is_empty() {
-            self.rounds = RoundBatcher::default();
+            self.rounds = WriteBatcher::default();
             return true;
         }
         let forwarded = self.forwards.iter().map(|message| match &message.body {
@@ -489,7 +489,7 @@ impl Node {
         // `forwards` forever.
         let writes = writes.max(self.forwards.len());
         self.rounds
-            .is_due(writes, self.raft.has_uncommitted_entries(), clock::now())
+            .should_flush(writes, self.raft.has_uncommitted_entries(), clock::now())
     }
 
     fn on_event(&mut self, event: NodeEvent) {
@@ -661,8 +661,8 @@ impl Node {
             self.loader.submit(load);
         }
         match snapshot {
-            Some(SnapshotWork::Create { .. }) => self.applier.submit(ApplierTask::CreateSnapshot),
-            Some(SnapshotWork::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
+            Some(SnapshotTask::Create { .. }) => self.applier.submit(ApplierTask::CreateSnapshot),
+            Some(SnapshotTask::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
             None => {}
         }
         for read in reads {
@@ -790,7 +790,7 @@ struct InputBatch {
 
 impl InputBatch {
     /// True if the iteration has inputs that often arrive in bursts.
-    fn is_bursty(&self) -> bool {
+    fn has_bursty_inputs(&self) -> bool {
         !self.requests.is_empty() || !self.messages.is_empty() || !self.events.is_empty()
     }
 }
@@ -805,7 +805,7 @@ pub(super) fn panic_reason(what: &str, panic: &(dyn Any + Send)) -> String {
     format!("internal error in {what} ({output}): restart the node and report this bug")
 }
 
-fn proposal_from_attempt(ready: ReadyAttempt) -> Proposal {
+fn proposal_from_attempt(ready: ProposalAttempt) -> Proposal {
     Proposal {
         id: ready.id,
         payload: ready.payload,

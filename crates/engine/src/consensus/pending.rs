@@ -71,7 +71,7 @@ enum AttemptState {
 
 /// A proposal attempt that is ready to be passed to the raft core.
 #[derive(Debug)]
-pub(crate) struct ReadyAttempt {
+pub(crate) struct ProposalAttempt {
     pub(crate) id: ProposalId,
     pub(crate) payload: Bytes,
     pub(crate) essential: bool,
@@ -79,7 +79,7 @@ pub(crate) struct ReadyAttempt {
 
 /// Identifies a pending write by its sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct OperationTicket(u64);
+pub(crate) struct PendingOperationId(u64);
 
 /// Ticks after which a forwarded proposal that is not applied is considered lost and is retried (1 s). The timeout
 /// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
@@ -121,7 +121,7 @@ impl PendingOperations {
         &self,
         essential: bool,
         encode: impl FnOnce(u64, u64) -> Bytes,
-    ) -> Result<(OperationTicket, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
+    ) -> Result<(PendingOperationId, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
         let mut inner = self.lock();
         if let Some(reason) = &inner.closed {
             return Err(reason.clone());
@@ -143,16 +143,16 @@ impl PendingOperations {
             open_attempts: Vec::new(),
         };
         inner.operations.insert(counter, operation);
-        Ok((OperationTicket(counter), outcome))
+        Ok((PendingOperationId(counter), outcome))
     }
 
     /// Begins the first attempt to propose an operation. Returns `None` if its writer has stopped waiting.
     pub(crate) fn start_first_attempt(
         &self,
-        ticket: OperationTicket,
+        ticket: PendingOperationId,
         term: Term,
         tick: u64,
-    ) -> Option<ReadyAttempt> {
+    ) -> Option<ProposalAttempt> {
         let mut inner = self.lock();
         let operation = inner.operations.get(&ticket.0)?;
         if operation.attempt != AttemptState::None {
@@ -163,12 +163,12 @@ impl PendingOperations {
 
     /// Proposes every operation again whose last proposal was rejected or lost. Must only be called while a leader
     /// is known.
-    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ReadyAttempt> {
+    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ProposalAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
             .operations
             .iter()
-            .filter(|(_, operation)| operation.needs_attempt(term, tick, self_leads))
+            .filter(|(_, operation)| operation.needs_retry(term, tick, self_leads))
             .map(|(counter, _)| *counter)
             .collect();
         again
@@ -236,7 +236,7 @@ impl PendingOperations {
     /// Afterwards the low watermark of the session may pass the operation. If a command with that watermark is applied
     /// first, a late attempt of this operation has no effect. The writer has received "unknown", which covers that
     /// case.
-    pub(crate) fn abandon(&self, ticket: OperationTicket) -> bool {
+    pub(crate) fn abandon(&self, ticket: PendingOperationId) -> bool {
         match self.lock().remove(ticket.0) {
             Some(operation) => operation.open_attempts.is_empty(),
             None => false,
@@ -294,14 +294,14 @@ impl PendingState {
         Some(operation)
     }
 
-    fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ReadyAttempt> {
+    fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ProposalAttempt> {
         let operation = self.operations.get_mut(&counter)?;
         self.last_attempt += 1;
         let id = ProposalId(self.last_attempt);
         operation.attempt = AttemptState::Sent { term, tick };
         operation.open_attempts.push(id);
         self.open_attempts.insert(id, counter);
-        Some(ReadyAttempt {
+        Some(ProposalAttempt {
             id,
             payload: operation.payload.clone(),
             essential: operation.essential,
@@ -310,7 +310,7 @@ impl PendingState {
 }
 
 impl PendingOperation {
-    fn needs_attempt(&self, term: Term, tick: u64, self_leads: bool) -> bool {
+    fn needs_retry(&self, term: Term, tick: u64, self_leads: bool) -> bool {
         match self.attempt {
             AttemptState::None => true,
             AttemptState::Appended { term: appended } => appended < term,
@@ -341,7 +341,7 @@ mod tests {
 
     fn pending_operation_fixture() -> (
         PendingOperations,
-        OperationTicket,
+        PendingOperationId,
         oneshot::Receiver<Result<Outcome, ProposeError>>,
     ) {
         let pending = PendingOperations::new(&test_identity(1, 7));

@@ -130,20 +130,20 @@ impl QueueGauges {
     pub(super) fn read(&self) -> QueueLengths {
         let written = self.log.persists.load(Relaxed);
         QueueLengths {
-            messages: weak_queue_length(Some(&self.messages)),
+            messages: queue_length_if_open(Some(&self.messages)),
             messages_bytes: self.inbox.bytes.load(Relaxed),
             messages_dropped: self.inbox.dropped.load(Relaxed),
             requests: 0,
-            events: weak_queue_length(Some(&self.events)),
+            events: queue_length_if_open(Some(&self.events)),
             log: usize::try_from(self.submitted.load(Relaxed).saturating_sub(written)).unwrap_or(usize::MAX),
-            apply: weak_queue_length(self.apply.as_ref()),
-            load: weak_queue_length(self.load.as_ref()),
+            apply: queue_length_if_open(self.apply.as_ref()),
+            load: queue_length_if_open(self.load.as_ref()),
         }
     }
 }
 
 /// Length of the queue; zero if its receiver no longer exists.
-fn weak_queue_length<T>(queue: Option<&mpsc::WeakSender<T>>) -> usize {
+fn queue_length_if_open<T>(queue: Option<&mpsc::WeakSender<T>>) -> usize {
     let queue = queue.and_then(mpsc::WeakSender::upgrade);
     queue.map_or(0, |queue| queued_count(&queue))
 }

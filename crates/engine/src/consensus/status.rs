@@ -66,13 +66,13 @@ impl NodeStatus {
 
 /// Logs when the node may have lost data or its data conflicts with the leader's, and when either is resolved.
 pub(super) fn log_data_loss_changes(before: &Status, now: &Status) {
-    log_suspect_state_change(before.suspicion, now.suspicion);
+    log_possible_data_loss(before.suspicion, now.suspicion);
     log_data_conflict_change(before.conflict, now.conflict);
 }
 
 /// Logs when the node detects possible data loss, or recovers from it. Possible data loss at startup is logged by
 /// the code that opens the data directory instead.
-fn log_suspect_state_change(before: Option<Boot>, now: Option<Boot>) {
+fn log_possible_data_loss(before: Option<Boot>, now: Option<Boot>) {
     match (before, now) {
         (None, Some(since)) => tracing::error!(
             since_boot = since.0,

@@ -11,7 +11,7 @@ use raft::{
 };
 use storage::{ClusterId, DataDir, Options, Volume};
 
-use super::{Handle, Inbox, Node, NodeParts, NodeStatus, ProposeError, Transport};
+use super::{Handle, Inbox, Node, NodeParams, NodeStatus, ProposeError, Transport};
 use crate::clock;
 use crate::shutdown::Shutdown;
 use domain::model::NamespaceId;
@@ -50,7 +50,7 @@ impl RunningNode {
         let opened = open_storage(dir.path(), voters);
         let (state, _) = State::open(opened.tables.clone()).unwrap();
         let (stub, shutdown) = (Arc::new(StubTransport::default()), Shutdown::new());
-        let (node, handle, inbox) = Node::start(NodeParts {
+        let (node, handle, inbox) = Node::start(NodeParams {
             config: raft::Config::default(),
             identity: opened.identity,
             recovered: opened.recovered,
@@ -75,7 +75,7 @@ impl RunningNode {
         }
     }
 
-    async fn create(&self, name: &str) -> Result<Outcome, ProposeError> {
+    async fn create_namespace(&self, name: &str) -> Result<Outcome, ProposeError> {
         let wanted = NamespaceData {
             id: NamespaceId::new(name),
             name: name.to_owned(),
@@ -136,7 +136,7 @@ fn open_storage(dir: &Path, voters: &[u64]) -> storage::OpenedStorage {
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_writes_reads_and_stops() {
     let node = RunningNode::start(&[1], |_| {});
-    assert_eq!(node.create("dev").await, Ok(Outcome::NamespaceDone));
+    assert_eq!(node.create_namespace("dev").await, Ok(Outcome::NamespaceDone));
     node.handle.read_index(clock::now() + TEST_TIMEOUT).await.unwrap();
     let handle = node.handle.clone();
     node.stop().await;
@@ -150,7 +150,7 @@ async fn single_node_writes_reads_and_stops() {
 #[tokio::test(flavor = "multi_thread")]
 async fn state_machine_panic_fails_node() {
     let node = RunningNode::start(&[1], |events| assert!(events.is_empty(), "a seeded fault"));
-    let unanswered = node.create("dev").await;
+    let unanswered = node.create_namespace("dev").await;
     assert!(
         matches!(unanswered, Err(ProposeError::Unknown)),
         "it was applied, and nobody was left to say so: {unanswered:?}"
@@ -160,7 +160,7 @@ async fn state_machine_panic_fails_node() {
         reason.contains("state machine") && reason.contains("a seeded fault"),
         "{reason}"
     );
-    assert!(matches!(node.create("test").await, Err(ProposeError::Failed(_))));
+    assert!(matches!(node.create_namespace("test").await, Err(ProposeError::Failed(_))));
     node.stop().await;
 }
 
@@ -168,7 +168,7 @@ async fn state_machine_panic_fails_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn core_panic_fails_node() {
     let node = RunningNode::start(&[1], |_| {});
-    assert!(node.create("dev").await.is_ok());
+    assert!(node.create_namespace("dev").await.is_ok());
     node.stub.panics.store(true, Ordering::Relaxed);
     let question = Message {
         sender: Sender {

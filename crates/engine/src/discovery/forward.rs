@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Delta, Instance, Kind, Origin, Stamp};
+use domain::naming::{Delta, Instance, Kind, Origin, Timestamp};
 
 /// An operation on an instance that is kept alive by heartbeats.
 #[derive(Clone, Debug, PartialEq)]
@@ -66,9 +66,9 @@ pub struct Request {
     /// Identifies the request on its stream.
     pub id: u64,
     /// The sender's logical time when it received the operation.
-    pub received_stamp: Stamp,
+    pub received_timestamp: Timestamp,
     /// The highest logical timestamp that the sender knows for the instance.
-    pub highest_known_stamp: Stamp,
+    pub highest_known_timestamp: Timestamp,
     /// The operation to execute.
     pub operation: InstanceOperation,
 }

@@ -18,7 +18,7 @@ use super::node::{Discovery, DiscoveryState};
 use super::wire;
 use crate::cluster::{Link, LinkId, LinkKind, LinkService, MalformedFrame};
 use domain::distro::Message;
-use domain::naming::{Batch, Stamp};
+use domain::naming::{Batch, Timestamp};
 
 /// Timeout for the response to a forwarded operation, after which the operation is executed locally.
 pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
@@ -56,7 +56,7 @@ impl PendingForwards {
         waiting.requests.retain(|_, (sent_on, _)| *sent_on != link);
     }
 
-    fn link(&self, peer: NodeId, link: LinkId) -> Option<Link> {
+    fn link_to_node(&self, peer: NodeId, link: LinkId) -> Option<Link> {
         let waiting = self.lock();
         let open = waiting.links.get(&peer.0)?;
         (open.id() == link).then(|| open.clone())
@@ -66,8 +66,8 @@ impl PendingForwards {
     fn send(
         &self,
         to: u64,
-        received_stamp: Stamp,
-        highest_known_stamp: Stamp,
+        received_timestamp: Timestamp,
+        highest_known_timestamp: Timestamp,
         operation: &InstanceOperation,
     ) -> Option<PendingForward<'_>> {
         let mut waiting = self.lock();
@@ -79,11 +79,11 @@ impl PendingForwards {
         let id = waiting.newest;
         let request = Request {
             id,
-            received_stamp,
-            highest_known_stamp,
+            received_timestamp,
+            highest_known_timestamp,
             operation: operation.clone(),
         };
-        link.send(wire::encode_forward(&Frame::Request(request))).ok()?;
+        link.send(wire::encode_forward_frame(&Frame::Request(request))).ok()?;
         let (response, reply) = oneshot::channel();
         waiting.requests.insert(id, (link.id(), response));
         Some(PendingForward {
@@ -176,7 +176,7 @@ impl Discovery {
         }
     }
 
-    fn on_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
+    fn on_distro_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
         let message = wire::decode_message(frame).map_err(|error| MalformedFrame(error.to_string()))?;
         let Some(message) = message else { return Ok(()) };
         let mut shared = self.lock();
@@ -186,13 +186,13 @@ impl Discovery {
                 .on_message(self.now_ms(), &mut this.registry, peer.0, message);
             self.flush_messages(this);
             self.publish_events(this);
-            self.wake_if_due(this);
+            self.wake_if_unsent_changes(this);
         }
         Ok(())
     }
 
     fn on_forward_frame(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
-        match wire::decode_forward(frame).map_err(|error| MalformedFrame(error.to_string()))? {
+        match wire::decode_forward_frame(frame).map_err(|error| MalformedFrame(error.to_string()))? {
             // A message kind that only newer versions know. The sender gets no response and executes the operation
             // locally.
             None => {}
@@ -204,14 +204,14 @@ impl Discovery {
                 self.forwards.on_reply(link, reply);
             }
             Some(Frame::Request(request)) => {
-                let Some(link) = self.forwards.link(peer, link) else {
+                let Some(link) = self.forwards.link_to_node(peer, link) else {
                     return Ok(());
                 };
                 let Some(reply) = self.execute_forwarded(request) else {
                     link.close();
                     return Ok(());
                 };
-                if link.send(wire::encode_forward(&Frame::Reply(reply))).is_err() {
+                if link.send(wire::encode_forward_frame(&Frame::Reply(reply))).is_err() {
                     link.close();
                 }
             }
@@ -273,7 +273,7 @@ impl LinkService for DiscoveryLinkService {
     ) -> Result<(), MalformedFrame> {
         match (self.0.upgrade(), kind) {
             (None, _) => Ok(()),
-            (Some(discovery), LinkKind::Distro) => discovery.on_message(peer, link, frame),
+            (Some(discovery), LinkKind::Distro) => discovery.on_distro_message(peer, link, frame),
             (Some(discovery), LinkKind::Forward) => discovery.on_forward_frame(peer, link, frame),
         }
     }
@@ -286,7 +286,7 @@ impl LinkService for DiscoveryLinkService {
 
     fn was_suspended(&self, kind: LinkKind) -> bool {
         let discovery = self.0.upgrade();
-        discovery.is_some_and(|discovery| discovery.was_suspended_for_link_kind(kind))
+        discovery.is_some_and(|discovery| discovery.is_link_stale_after_pause(kind))
     }
 }
 

@@ -13,9 +13,9 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
-use super::record_file::{RecordFileWriter, SavedRecords, newest_record_stamp};
+use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
-use super::rows::{RowLoadState, RowLoader};
+use super::rows::{NamingLoadState, NamingDataLoader};
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
@@ -27,7 +27,7 @@ use domain::distro::{
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, Clocks, Delta, HeartbeatResult, Instance, InstanceKindMismatch, Kind, Origin, Owner,
-    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Stamp, StampClock,
+    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Timestamp, TimestampClock,
 };
 use domain::seeded::{self, Bug};
 
@@ -51,13 +51,13 @@ const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 pub type RegistryEventCallback = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
 /// Reads all naming data from the replicated state. Blocks.
-pub type ReadNamingRows = Box<dyn Fn() -> Result<Vec<ReplicatedNamingValue>> + Send + Sync>;
+pub type ReadNamingDataFn = Box<dyn Fn() -> Result<Vec<ReplicatedNamingValue>> + Send + Sync>;
 
 /// Closes all client connections, because this node has lost their registrations.
-pub type DisconnectClients = Box<dyn Fn() + Send + Sync>;
+pub type DisconnectClientsFn = Box<dyn Fn() + Send + Sync>;
 
 /// Arguments of [`Discovery::open`].
-pub struct DiscoveryParts {
+pub struct DiscoveryParams {
     /// ID of this node.
     pub node: u64,
     /// The data directory. It contains the high-water mark of the logical timestamps.
@@ -65,7 +65,7 @@ pub struct DiscoveryParts {
     /// Callback for the change events of the registry.
     pub on_events: RegistryEventCallback,
     /// Reads the persistent instances and other naming data from the raft state machine.
-    pub rows: ReadNamingRows,
+    pub rows: ReadNamingDataFn,
     /// Limits the memory of instances and cached responses.
     pub capacity: Arc<Capacity>,
 }
@@ -94,8 +94,8 @@ pub struct Discovery {
     /// Wakes the task that saves this node's instance records to disk.
     pub(super) unsaved: Notify,
     on_events: RegistryEventCallback,
-    pub(super) rows: ReadNamingRows,
-    disconnect_clients: OnceLock<DisconnectClients>,
+    pub(super) rows: ReadNamingDataFn,
+    disconnect_clients: OnceLock<DisconnectClientsFn>,
     watermark: Mutex<TimestampWatermark>,
     record_writer: Mutex<RecordFileWriter>,
     capacity: Arc<Capacity>,
@@ -124,7 +124,7 @@ pub(super) struct DiscoveryState {
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
     pub(super) response_cache: ResponseCache,
-    pub(super) row_load_state: RowLoadState,
+    pub(super) row_load_state: NamingLoadState,
     swept_ms: u64,
     pub(super) last_known: SavedRecords,
     /// True once all instance records that were saved before the restart are back in the registry.
@@ -140,7 +140,7 @@ impl DiscoveryState {
     }
 
     fn readiness(&self, now_ms: u64) -> Readiness {
-        if self.distro.is_loading() || !matches!(self.row_load_state, RowLoadState::Loaded) {
+        if self.distro.is_loading() || !matches!(self.row_load_state, NamingLoadState::Loaded) {
             return Readiness::Loading;
         }
         if !self.distro.is_waiting_for_clients(now_ms) {
@@ -157,7 +157,7 @@ impl DiscoveryState {
     /// were restarted together and have restored their saved records. A light heartbeat would then make the old record
     /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
     /// data.
-    fn may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
+    fn record_may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
         let outdated = |origin: Origin| {
             origin != self.registry.local_origin() && !self.distro.is_origin_connected(origin)
         };
@@ -165,7 +165,7 @@ impl DiscoveryState {
             && self.distro.is_waiting_for_clients(now_ms)
             && self
                 .registry
-                .winning_origin(&operation.service, &operation.endpoint)
+                .newest_record_origin(&operation.service, &operation.endpoint)
                 .is_some_and(outdated)
     }
 
@@ -182,11 +182,11 @@ impl DiscoveryState {
         }
         self.swept_ms = now_ms;
         for _ in 0..due.min(SWEEP_BUCKETS_MAX) {
-            self.registry.sweep_bucket(now_ms, self.sweeps);
+            self.registry.sweep_empty_services_in_bucket(now_ms, self.sweeps);
             self.response_cache.sweep(self.sweeps);
             self.sweeps = (self.sweeps + 1) % BUCKET_COUNT;
             if self.sweeps == 0 {
-                self.registry.shrink();
+                self.registry.shrink_to_fit();
                 self.response_cache.oversized.sweep(&self.registry);
             }
         }
@@ -225,7 +225,7 @@ impl Discovery {
     ///
     /// # Errors
     /// The high-water mark cannot be written, or the replicated state cannot be read.
-    pub fn open(parts: DiscoveryParts) -> Result<Arc<Discovery>> {
+    pub fn open(parts: DiscoveryParams) -> Result<Arc<Discovery>> {
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
         let file = WatermarkFile::in_directory(&parts.data_dir);
         let opened = TimestampWatermark::open(file, wall_ms);
@@ -249,17 +249,17 @@ impl Discovery {
         // New operations must get higher timestamps than those of the previous run, even if the wall clock
         // was set back in the meantime.
         let clocks = Clocks {
-            lists: StampClock::new(floor, CLOCK_START_MS),
-            records: StampClock::new(
-                records_floor.max(newest_record_stamp(&last_known)),
+            lists: TimestampClock::new(floor, CLOCK_START_MS),
+            records: TimestampClock::new(
+                records_floor.max(newest_record_timestamp(&last_known)),
                 CLOCK_START_MS,
             ),
         };
         let mut registry = Registry::new(me, clocks);
         registry.set_memory_limit(parts.capacity.registry_bytes_max());
-        registry.replace_replicated(CLOCK_START_MS, (parts.rows)()?);
+        registry.replace_replicated_values(CLOCK_START_MS, (parts.rows)()?);
         if expects_clients || !last_known.is_empty() {
-            distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+            distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
         }
         Ok(Arc::new(Discovery {
             shared: Mutex::new(DiscoveryState {
@@ -268,7 +268,7 @@ impl Discovery {
                 links: BTreeMap::new(),
                 members,
                 response_cache: ResponseCache::new(Arc::clone(&parts.capacity)),
-                row_load_state: RowLoadState::Loaded,
+                row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
                 last_known,
                 records_restored: false,
@@ -301,7 +301,7 @@ impl Discovery {
 
     /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
     /// effect.
-    pub fn set_disconnect_clients(&self, hang_up: DisconnectClients) {
+    pub fn set_disconnect_clients(&self, hang_up: DisconnectClientsFn) {
         let _first = self.disconnect_clients.set(hang_up);
     }
 
@@ -334,7 +334,7 @@ impl Discovery {
     pub fn execute(&self, operation: InstanceOperation) -> OperationResult {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        self.execute_at_time(&mut shared, now_ms, operation, Stamp::default())
+        self.execute_at_time(&mut shared, now_ms, operation, Timestamp::default())
     }
 
     fn execute_at_time(
@@ -342,7 +342,7 @@ impl Discovery {
         shared: &mut DiscoveryState,
         now_ms: u64,
         mut operation: InstanceOperation,
-        above: Stamp,
+        above: Timestamp,
     ) -> OperationResult {
         if matches!(operation.kind, OperationKind::Beat { .. }) {
             operation.endpoint =
@@ -351,7 +351,7 @@ impl Discovery {
                     .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
         }
         if matches!(operation.kind, OperationKind::Beat { full: None })
-            && shared.may_be_outdated(now_ms, &operation)
+            && shared.record_may_be_outdated(now_ms, &operation)
         {
             return OperationResult::UnknownBeat;
         }
@@ -370,8 +370,8 @@ impl Discovery {
     pub(super) fn execute_forwarded(&self, request: Request) -> Option<Reply> {
         let Request {
             id,
-            received_stamp,
-            highest_known_stamp,
+            received_timestamp,
+            highest_known_timestamp,
             operation,
         } = request;
         let mut shared = self.lock();
@@ -380,17 +380,17 @@ impl Discovery {
             return None;
         }
         let registry = &mut shared.registry;
-        registry.observe_operation_stamp(now_ms, received_stamp);
+        registry.observe_operation_timestamp(now_ms, received_timestamp);
         let old = registry
             .logical_times(now_ms)
             .records
             .0
-            .saturating_sub(received_stamp.0)
+            .saturating_sub(received_timestamp.0)
             >= duration_to_ms(FORWARD_TIMEOUT);
         let places = affected_endpoints(registry, now_ms, &operation);
         let beaten = places
             .iter()
-            .any(|place| registry.highest_stamp(&operation.service, place) > received_stamp);
+            .any(|place| registry.highest_timestamp(&operation.service, place) > received_timestamp);
         if old || (beaten && !matches!(operation.kind, OperationKind::Beat { .. })) {
             let (result, record) = (OperationResult::NotExecuted, None);
             return Some(Reply { id, result, record });
@@ -409,7 +409,7 @@ impl Discovery {
             | OperationKind::Deregister
             | OperationKind::DeregisterAnywhere => None,
         };
-        let result = self.execute_at_time(&mut shared, now_ms, operation, highest_known_stamp);
+        let result = self.execute_at_time(&mut shared, now_ms, operation, highest_known_timestamp);
         let registry = &shared.registry;
         let is_news = known != Some(registry.newest_revision());
         let record = is_news
@@ -434,7 +434,7 @@ impl Discovery {
 
     /// Returns whether this process was suspended for too long for links of this kind. See
     /// `LinkService::was_suspended`.
-    pub(super) fn was_suspended_for_link_kind(&self, kind: LinkKind) -> bool {
+    pub(super) fn is_link_stale_after_pause(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
             LinkKind::Forward => duration_to_ms(FORWARD_TIMEOUT),
             LinkKind::Distro => SUSPENSION_MAX_MS,
@@ -444,7 +444,7 @@ impl Discovery {
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
     /// node knows for the instance.
-    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
+    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Timestamp, Timestamp) {
         let shared = self.lock();
         let registry = &shared.registry;
         let to = shared.responsible_node(&operation.service);
@@ -452,7 +452,7 @@ impl Discovery {
         (
             to,
             asked,
-            registry.highest_stamp(&operation.service, &operation.endpoint),
+            registry.highest_timestamp(&operation.service, &operation.endpoint),
         )
     }
 
@@ -524,11 +524,11 @@ impl Discovery {
         let registry = &shared.registry;
         DiscoveryStats {
             services: registry.service_count(),
-            own_records: registry.own_record_count(),
-            replicated_records: registry.origins().map(|(_, _, records)| records).sum(),
+            own_records: registry.local_record_count(),
+            replicated_records: registry.replicated_origins().map(|(_, _, records)| records).sum(),
             registry_bytes: registry.memory_bytes(),
             remaining_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
-            response_cache_bytes: shared.response_cache.bytes(),
+            response_cache_bytes: shared.response_cache.size_bytes(),
             forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.stats(registry),
         }
@@ -536,10 +536,10 @@ impl Discovery {
 
     /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets
     /// all deadlines.
-    pub fn set_expiry(&self, expires: bool) {
+    pub fn set_expiry_enabled(&self, expires: bool) {
         let before = self.expiry_enabled.swap(expires, Ordering::AcqRel);
         if expires && !before {
-            self.update(Registry::renew_deadlines);
+            self.update(Registry::renew_heartbeat_deadlines);
         }
     }
 
@@ -548,7 +548,7 @@ impl Discovery {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn run(self: Arc<Self>) {
-        let (mut turned, mut reads) = (clock::now(), RowLoader::default());
+        let (mut turned, mut reads) = (clock::now(), NamingDataLoader::default());
         loop {
             tokio::select! {
                 () = self.changed.notified() => sleep_until(turned + SEND_BATCH_DELAY).await,
@@ -556,8 +556,8 @@ impl Discovery {
             }
             self.run_tick();
             turned = clock::now();
-            self.read_rows(&mut reads);
-            if let Some(known) = self.watermark_update_due() {
+            self.start_load_if_needed(&mut reads);
+            if let Some(known) = self.pending_watermark_update() {
                 let this = Arc::clone(&self);
                 let renewed = tokio::task::spawn_blocking(move || this.renew_watermark(known));
                 if renewed.await.is_err() {
@@ -578,7 +578,7 @@ impl Discovery {
             && shared.is_single_node()
             && shared.last_known.is_empty()
             && registry.service_count() == 0
-            && registry.own_record_count() == 0
+            && registry.local_record_count() == 0
             && !self.in_use_recorded.load(Ordering::Relaxed)
     }
 
@@ -594,7 +594,7 @@ impl Discovery {
         this.registry.set_memory_limit(self.capacity.registry_bytes_max());
         if !self.expiry_enabled.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
             // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
-            this.registry.renew_deadlines(now_ms);
+            this.registry.renew_heartbeat_deadlines(now_ms);
         }
         let more_rings = this.registry.tick(now_ms);
         this.sweep(now_ms);
@@ -611,7 +611,7 @@ impl Discovery {
         if more_rings {
             self.wake();
         }
-        self.wake_if_due(this);
+        self.wake_if_unsent_changes(this);
         drop(shared);
         if let Some(hang_up) = self.disconnect_clients.get().filter(|_| begun_anew) {
             hang_up();
@@ -633,7 +633,7 @@ impl Discovery {
         // Without other members, no node can have dropped this node's instances during the process pause.
         if late_ms <= SUSPENSION_MAX_MS || shared.is_single_node() {
             // Heartbeats could not be received while this process was paused.
-            shared.registry.renew_deadlines(now_ms);
+            shared.registry.renew_heartbeat_deadlines(now_ms);
             return false;
         }
         tracing::warn!(
@@ -655,21 +655,21 @@ impl Discovery {
         shared.registry = Registry::new(
             me,
             Clocks {
-                lists: StampClock::new(times.lists.0, now_ms),
-                records: StampClock::new(times.records.0, now_ms),
+                lists: TimestampClock::new(times.lists.0, now_ms),
+                records: TimestampClock::new(times.records.0, now_ms),
             },
         );
-        shared.row_load_state = RowLoadState::NotLoaded;
+        shared.row_load_state = NamingLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
         shared.response_cache = ResponseCache::new(Arc::clone(&self.capacity));
         shared.last_known = SavedRecords::new();
         shared.records_restored = false;
-        shared.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS);
+        shared.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS);
         true
     }
 
-    fn watermark_update_due(&self) -> Option<RestartInfo> {
+    fn pending_watermark_update(&self) -> Option<RestartInfo> {
         let known = self.restart_info();
         self.lock_watermark().is_rewrite_due(known).then_some(known)
     }
@@ -678,8 +678,8 @@ impl Discovery {
         let (times, in_use) = {
             let shared = self.lock();
             let registry = &shared.registry;
-            let copies = registry.origins().any(|(_, _, records)| records > 0);
-            let in_use = copies || registry.own_record_count() > 0;
+            let copies = registry.replicated_origins().any(|(_, _, records)| records > 0);
+            let in_use = copies || registry.local_record_count() > 0;
             (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
@@ -698,8 +698,8 @@ impl Discovery {
 
     /// Persists the state that the next run needs. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
-        self.lock_watermark().release_unused(self.restart_info());
-        self.save_now();
+        self.lock_watermark().lower_to_last_timestamp(self.restart_info());
+        self.save_records_now();
     }
 
     /// Publishes the registry's change events, and wakes the task that replicates changes to peers.
@@ -720,11 +720,11 @@ impl Discovery {
         if !self.in_use_recorded.load(Ordering::Relaxed) {
             self.wake();
         }
-        self.wake_if_due(shared);
+        self.wake_if_unsent_changes(shared);
     }
 
     /// Wakes the task that sends changes to peers, if there are any.
-    pub(super) fn wake_if_due(&self, shared: &DiscoveryState) {
+    pub(super) fn wake_if_unsent_changes(&self, shared: &DiscoveryState) {
         if !shared.links.is_empty() && shared.distro.needs_poll(&shared.registry) {
             self.wake();
         }
@@ -767,7 +767,7 @@ fn execute_on_registry(
     registry: &mut Registry,
     now_ms: u64,
     operation: InstanceOperation,
-    highest_known_stamp: Stamp,
+    highest_known_timestamp: Timestamp,
 ) -> OperationResult {
     let InstanceOperation {
         service,
@@ -787,7 +787,7 @@ fn execute_on_registry(
             let registration = Registration {
                 instance: Instance::clone(&instance),
                 healthy,
-                highest_known_stamp,
+                highest_known_timestamp,
             };
             match registry.register_forwarded(now_ms, &Owner::Heartbeats, &service, &endpoint, registration) {
                 Ok(()) => {

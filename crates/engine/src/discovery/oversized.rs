@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use domain::model::ServiceKey;
-use domain::naming::{Registry, Stamp};
+use domain::naming::{Registry, Timestamp};
 
 /// Size at which an instance list is reported as oversized. Several SDKs accept at most 4 MiB.
 pub const OVERSIZED_LIST_BYTES: usize = 3 << 20;
@@ -22,7 +22,7 @@ struct OversizedList {
     /// Size of the list, in bytes.
     bytes: usize,
     /// Logical timestamp of the service state that the list reflects.
-    content_stamp: Stamp,
+    content_timestamp: Timestamp,
     /// Number of cache sweeps since the instance list was rendered.
     idle: u8,
 }
@@ -32,7 +32,7 @@ impl OversizedServices {
     pub(super) fn record(
         &mut self,
         service: &ServiceKey,
-        content_stamp: Stamp,
+        content_timestamp: Timestamp,
         bytes: usize,
         is_whole: bool,
     ) {
@@ -45,7 +45,7 @@ impl OversizedServices {
                 service.clone(),
                 OversizedList {
                     bytes,
-                    content_stamp,
+                    content_timestamp,
                     idle: 0,
                 },
             );
@@ -56,8 +56,8 @@ impl OversizedServices {
     pub(super) fn sweep(&mut self, registry: &Registry) {
         self.0.retain(|service, wide| {
             wide.idle = wide.idle.saturating_add(1);
-            let content = registry.service_stamps(service).map(|(content, _)| content);
-            wide.idle < IDLE_SWEEPS || content == Some(wide.content_stamp)
+            let content = registry.service_timestamps(service).map(|(content, _)| content);
+            wide.idle < IDLE_SWEEPS || content == Some(wide.content_timestamp)
         });
     }
 
@@ -74,17 +74,17 @@ impl OversizedServices {
 mod tests {
     use super::*;
     use domain::model::{Endpoint, NamespaceId};
-    use domain::naming::{Instance, Origin, Owner, StampClock};
+    use domain::naming::{Instance, Origin, Owner, TimestampClock};
 
     #[test]
     fn service_is_reported_until_smaller_or_size_unknown() {
         let service = ServiceKey::new(&NamespaceId::default(), "g", "s");
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         let register = |registry: &mut Registry, port| {
             let place = Endpoint::new("10.0.0.1", port, "");
             let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
-            registry.service_stamps(&service).expect("a service").0
+            registry.service_timestamps(&service).expect("a service").0
         };
         let (mut wide, content) = (OversizedServices::default(), register(&mut registry, 1));
         wide.record(&service, content, OVERSIZED_LIST_BYTES, true);

@@ -195,7 +195,7 @@ impl RecordFileWriter {
     /// True if a large part of the file is outdated.
     fn needs_rewrite(&self, file: &FrameFile, node: &Discovery) -> bool {
         let is_longer = file.size_bytes() > 2 * self.rewritten_bytes + REWRITE_SLACK_BYTES;
-        is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.own_record_count())
+        is_longer && self.changes > 2 * node.with_registry(|registry, _| registry.local_record_count())
     }
 
     fn rewrite(&mut self, node: &Discovery) -> io::Result<FrameFile> {
@@ -219,7 +219,7 @@ impl RecordFileWriter {
 }
 
 /// The highest logical timestamp that the previous run assigned to an operation; 0 if there are no saved records.
-pub(super) fn newest_record_stamp(last_known: &SavedRecords) -> u64 {
+pub(super) fn newest_record_timestamp(last_known: &SavedRecords) -> u64 {
     let deltas = last_known.iter().flat_map(|batch| &batch.deltas);
     let written = deltas.filter_map(|delta| delta.written.as_ref());
     written.map(|(stamp, _)| stamp.0).max().unwrap_or_default()
@@ -253,7 +253,7 @@ impl Discovery {
                 continue;
             }
             let this = Arc::clone(&self);
-            let round = tokio::task::spawn_blocking(move || this.save_now());
+            let round = tokio::task::spawn_blocking(move || this.save_records_now());
             if round.await.is_err() {
                 tracing::error!(
                     "stopped saving instances for the next start because the thread panicked: please report this bug"
@@ -265,7 +265,7 @@ impl Discovery {
     }
 
     /// Writes all changes that are missing from the file, if there are any. Blocks.
-    pub(super) fn save_now(&self) {
+    pub(super) fn save_records_now(&self) {
         let mut keeper = self.lock_record_writer();
         if keeper.is_save_due(self) {
             keeper.save_changes(self);

@@ -12,7 +12,7 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Stamp,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Timestamp,
     View, bucket_index, preserved,
 };
 
@@ -118,7 +118,7 @@ impl CacheBuckets {
 #[derive(Debug)]
 struct ServiceResponses {
     /// Logical timestamp of the cached service state.
-    content_stamp: Stamp,
+    content_timestamp: Timestamp,
     /// Instance snapshot for rendering responses with other filters; only cached for a large service.
     snapshot: Option<Arc<ServiceSnapshot>>,
     ready: Vec<CachedResponse>,
@@ -129,7 +129,7 @@ struct CachedResponse {
     filter: Filter,
     format: ResponseFormat,
     /// The timestamp (`lastRefTime`) contained in `json`.
-    stamp: Stamp,
+    stamp: Timestamp,
     json: SharedJson,
     /// Number of sweeps since the last read.
     idle: u8,
@@ -152,8 +152,8 @@ pub(super) struct RenderJob {
     service: ServiceKey,
     filter: Filter,
     format: ResponseFormat,
-    content_stamp: Stamp,
-    stamp: Stamp,
+    content_timestamp: Timestamp,
+    stamp: Timestamp,
     from: RenderSource,
 }
 
@@ -199,15 +199,15 @@ impl RenderJob {
 }
 
 impl ServiceResponses {
-    fn for_stamp(content_stamp: Stamp) -> ServiceResponses {
+    fn empty_at_timestamp(content_timestamp: Timestamp) -> ServiceResponses {
         ServiceResponses {
-            content_stamp,
+            content_timestamp,
             snapshot: None,
             ready: Vec::new(),
         }
     }
 
-    fn bytes(&self) -> usize {
+    fn size_bytes(&self) -> usize {
         let whole = self.snapshot.as_ref().map_or(0, |whole| whole.memory_bytes());
         whole
             + self
@@ -267,12 +267,12 @@ impl ResponseCache {
         filter: &Filter,
         format: ResponseFormat,
     ) -> ResponseLookup {
-        let Some((content_stamp, stamp)) = registry.service_stamps(service) else {
+        let Some((content_timestamp, stamp)) = registry.service_timestamps(service) else {
             // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
             // accepts the next list.
-            let Stamp(now) = registry.logical_times(now_ms).lists;
+            let Timestamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
-                stamp: Stamp(now.saturating_sub(1)),
+                stamp: Timestamp(now.saturating_sub(1)),
                 ..View::default()
             };
             return ResponseLookup::Ready(render(service, filter, format, &view).into());
@@ -280,7 +280,7 @@ impl ResponseCache {
         self.read_sequence += 1;
         let given = self.read_sequence;
         let shown = self.by_service.get_mut(service);
-        let mut shown = shown.filter(|shown| shown.content_stamp == content_stamp);
+        let mut shown = shown.filter(|shown| shown.content_timestamp == content_timestamp);
         let mut before = None;
         if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, format)) {
             (ready.idle, ready.last_read) = (0, given);
@@ -293,13 +293,13 @@ impl ResponseCache {
         let from = match (before, whole) {
             (Some(before), _) => before,
             (None, Some(whole)) => RenderSource::Snapshot(whole),
-            (None, None) => RenderSource::Snapshot(self.all_instances(registry, content_stamp, service)),
+            (None, None) => RenderSource::Snapshot(self.all_instances(registry, content_timestamp, service)),
         };
         ResponseLookup::Job(Box::new(RenderJob {
             service: service.clone(),
             filter: filter.clone(),
             format,
-            content_stamp,
+            content_timestamp,
             stamp,
             from,
         }))
@@ -309,7 +309,7 @@ impl ResponseCache {
     fn all_instances(
         &mut self,
         registry: &Registry,
-        content: Stamp,
+        content: Timestamp,
         service: &ServiceKey,
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
@@ -324,7 +324,7 @@ impl ResponseCache {
     /// The response for a render job, if another reader has rendered it in the meantime.
     pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
-        let shown = shown.filter(|shown| shown.content_stamp == job.content_stamp)?;
+        let shown = shown.filter(|shown| shown.content_timestamp == job.content_timestamp)?;
         let ready = shown.find_cached(&job.filter, job.format)?;
         (ready.stamp >= job.stamp).then(|| ready.json.clone())
     }
@@ -335,20 +335,20 @@ impl ResponseCache {
             service,
             filter,
             format,
-            content_stamp,
+            content_timestamp,
             stamp,
             ..
         } = job;
         self.oversized.record(
             &service,
-            content_stamp,
+            content_timestamp,
             json.size_bytes(),
             filter == Filter::default(),
         );
         if registry
-            .service_stamps(&service)
-            .map(|(content_stamp, _)| content_stamp)
-            != Some(content_stamp)
+            .service_timestamps(&service)
+            .map(|(content_timestamp, _)| content_timestamp)
+            != Some(content_timestamp)
         {
             return;
         }
@@ -360,27 +360,27 @@ impl ResponseCache {
             idle: 0,
             last_read: self.read_sequence,
         };
-        self.update_entry(&service, content_stamp, |shown| shown.insert(response));
+        self.update_entry(&service, content_timestamp, |shown| shown.insert(response));
     }
 
     /// Updates the cache entry of a service. Data that reflects an earlier state is dropped first.
     fn update_entry(
         &mut self,
         service: &ServiceKey,
-        content: Stamp,
+        content: Timestamp,
         change: impl FnOnce(&mut ServiceResponses),
     ) {
         while self.bytes > self.capacity.response_cache_bytes_max() {
             self.evict_oldest();
         }
         let shown = self.by_service.bucket_for_service(service).entry(service.clone());
-        let shown = shown.or_insert_with(|| ServiceResponses::for_stamp(content));
-        self.bytes -= shown.bytes();
-        if shown.content_stamp != content {
-            *shown = ServiceResponses::for_stamp(content);
+        let shown = shown.or_insert_with(|| ServiceResponses::empty_at_timestamp(content));
+        self.bytes -= shown.size_bytes();
+        if shown.content_timestamp != content {
+            *shown = ServiceResponses::empty_at_timestamp(content);
         }
         change(shown);
-        self.bytes += shown.bytes();
+        self.bytes += shown.size_bytes();
     }
 
     /// Scans the next buckets for the least recently read services and evicts their responses: a quarter of the bytes
@@ -390,7 +390,7 @@ impl ResponseCache {
         let mut ages: Vec<(u64, usize)> = Vec::new();
         while buckets.len() < BUCKET_COUNT && ages.len() < EVICTION_SCAN_SERVICES {
             let stored = self.by_service.bucket(buckets.end).values();
-            ages.extend(stored.map(|shown| (shown.last_used(), shown.bytes())));
+            ages.extend(stored.map(|shown| (shown.last_used(), shown.size_bytes())));
             buckets.end += 1;
         }
         self.next_bucket = buckets.end % BUCKET_COUNT;
@@ -407,7 +407,7 @@ impl ResponseCache {
                 .by_service
                 .bucket(bucket)
                 .extract_if(|_, shown| is_old(shown));
-            self.bytes -= dropped.map(|(_, shown)| shown.bytes()).sum::<usize>();
+            self.bytes -= dropped.map(|(_, shown)| shown.size_bytes()).sum::<usize>();
         }
     }
 
@@ -416,14 +416,14 @@ impl ResponseCache {
     pub(super) fn sweep(&mut self, bucket: usize) {
         let stored = self.by_service.bucket(bucket);
         stored.retain(|_, shown| {
-            self.bytes -= shown.bytes();
+            self.bytes -= shown.size_bytes();
             shown.ready.retain_mut(|ready| {
                 ready.idle += 1;
                 ready.idle < IDLE_SWEEPS
             });
             shown.ready.shrink_to_fit();
             let keep = !shown.ready.is_empty();
-            self.bytes += if keep { shown.bytes() } else { 0 };
+            self.bytes += if keep { shown.size_bytes() } else { 0 };
             keep
         });
         stored.shrink_to(stored.len() * 2);
@@ -432,12 +432,12 @@ impl ResponseCache {
     /// Evicts the responses of a service that has become empty.
     pub(super) fn remove_service(&mut self, service: &ServiceKey) {
         if let Some(shown) = self.by_service.bucket_for_service(service).remove(service) {
-            self.bytes -= shown.bytes();
+            self.bytes -= shown.size_bytes();
         }
     }
 
     /// Total size of the cache, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         self.bytes
     }
 }
@@ -451,7 +451,7 @@ pub(super) fn empty_response(
 ) -> SharedJson {
     let view = View {
         stamp: registry
-            .service_stamps(service)
+            .service_timestamps(service)
             .map(|(_, stamp)| stamp)
             .unwrap_or_default(),
         ..View::default()
@@ -469,7 +469,7 @@ fn last_ref_time_offset(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Returns a copy of a response, or of its suffix, with a different timestamp (`lastRefTime`).
-fn replace_timestamp(bytes: &[u8], stamp: Stamp) -> Bytes {
+fn replace_timestamp(bytes: &[u8], stamp: Timestamp) -> Bytes {
     let Some(at) = last_ref_time_offset(bytes).map(|at| at + LAST_REF_TIME_KEY.len()) else {
         return Bytes::copy_from_slice(bytes);
     };
@@ -561,7 +561,7 @@ pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadat
 mod tests {
     use super::*;
     use domain::model::NamespaceId;
-    use domain::naming::{Instance, Origin, Owner, StampClock};
+    use domain::naming::{Instance, Origin, Owner, TimestampClock};
 
     fn service_key() -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", "s")
@@ -575,7 +575,7 @@ mod tests {
     }
 
     fn test_registry(hosts: u16) -> Registry {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         (1..=hosts).for_each(|port| register(&mut registry, port));
         registry
     }
@@ -627,7 +627,7 @@ mod tests {
         let bytes = old.render_response();
         register(&mut registry, 3);
         responses.store(&registry, *old, &bytes);
-        assert_eq!(responses.bytes(), 0);
+        assert_eq!(responses.size_bytes(), 0);
         assert!(!is_cached(&mut responses, &registry, ""));
         assert!(is_cached(&mut responses, &registry, ""));
         register(&mut registry, 4);
@@ -638,10 +638,10 @@ mod tests {
     fn lower_timestamp_does_not_replace_cached_response() {
         let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
         assert!(!is_cached(&mut responses, &registry, ""));
-        registry.raise_stamp(0, &service_key());
+        registry.raise_timestamp(0, &service_key());
         let lower = render_job(&mut responses, &registry, "").expect("another stamp");
         assert!(matches!(lower.from, RenderSource::PreviousResponse(_)));
-        registry.raise_stamp(0, &service_key());
+        registry.raise_timestamp(0, &service_key());
         assert!(!is_cached(&mut responses, &registry, ""));
         let bytes = lower.render_response();
         responses.store(&registry, *lower, &bytes);
@@ -658,7 +658,7 @@ mod tests {
             .find_concurrently_rendered(&waits)
             .map(SharedJson::into_bytes);
         assert_eq!(created, Some(waits.render_response().into_bytes()));
-        registry.raise_stamp(0, &service_key());
+        registry.raise_timestamp(0, &service_key());
         let newer = render_job(&mut responses, &registry, "").expect("another stamp");
         assert!(responses.find_concurrently_rendered(&newer).is_none());
     }
@@ -684,7 +684,7 @@ mod tests {
             (shared_at, read["lastRefTime"].as_u64())
         };
         let first = answer(&registry);
-        registry.raise_stamp(0, &service_key());
+        registry.raise_timestamp(0, &service_key());
         let second = answer(&registry);
         assert!(first.0 == second.0 && first.1 < second.1);
     }
@@ -722,11 +722,11 @@ mod tests {
                 responses.store(&registry, *job, &bytes);
             }
         }
-        let half = responses.bytes() / 2;
+        let half = responses.size_bytes() / 2;
         responses.evict_oldest();
         responses.evict_oldest();
         let kept = services.map(|service| responses.by_service.get_mut(&service).is_some());
-        assert_eq!((kept, responses.bytes()), ([true, false, false, true], half));
+        assert_eq!((kept, responses.size_bytes()), ([true, false, false, true], half));
     }
 
     #[test]
@@ -737,21 +737,21 @@ mod tests {
             let response = CachedResponse {
                 filter: Filter::default(),
                 format: ResponseFormat::Http,
-                stamp: Stamp::default(),
+                stamp: Timestamp::default(),
                 json: Bytes::from_static(b"{}").into(),
                 idle: 0,
                 last_read: given as u64,
             };
-            responses.update_entry(&service, Stamp::default(), |shown| shown.insert(response));
+            responses.update_entry(&service, Timestamp::default(), |shown| shown.insert(response));
         }
-        let each = responses.bytes() / count;
+        let each = responses.size_bytes() / count;
         responses.evict_oldest();
-        let dropped = count - responses.bytes() / each;
+        let dropped = count - responses.size_bytes() / each;
         assert!(
             (EVICTION_SCAN_SERVICES / 4..EVICTION_SCAN_SERVICES / 3).contains(&dropped),
             "{dropped}"
         );
-        while responses.bytes() > 0 {
+        while responses.size_bytes() > 0 {
             responses.evict_oldest();
         }
         assert!(responses.by_service.0.iter().all(HashMap::is_empty));
@@ -772,11 +772,11 @@ mod tests {
             &first,
             &looked(render_job(&mut responses, &registry, "b"))
         ));
-        assert!(responses.bytes() > 0);
+        assert!(responses.size_bytes() > 0);
         register(&mut registry, 9_999);
         let changed = looked(render_job(&mut responses, &registry, "b"));
         assert_eq!(changed.len(), LARGE_SERVICE_HOSTS + 1);
         responses.sweep(bucket_index(&service_key()));
-        assert_eq!(responses.bytes(), 0, "nobody asked for what was made of it");
+        assert_eq!(responses.size_bytes(), 0, "nobody asked for what was made of it");
     }
 }

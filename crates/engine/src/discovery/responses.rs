@@ -12,7 +12,7 @@ use super::response_cache::{RenderJob, ResponseFormat, ResponseLookup, empty_res
 use crate::shared_json::SharedJson;
 use domain::distro::CLOCK_START_MS;
 use domain::model::ServiceKey;
-use domain::naming::{Filter, Stamp};
+use domain::naming::{Filter, Timestamp};
 use domain::seeded::{self, Bug};
 
 /// How long [`Bug::EmptyAtOnce`] returns no instances, in milliseconds. This is longer than it takes to load them from
@@ -27,8 +27,8 @@ impl DiscoveryState {
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Stamp, ResponseLookup) {
-        let state = self.registry.service_stamps(service).map(|(content, _)| content);
+    ) -> (Timestamp, ResponseLookup) {
+        let state = self.registry.service_timestamps(service).map(|(content, _)| content);
         let found = if seeded::is_enabled(Bug::EmptyAtOnce)
             && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
         {
@@ -66,11 +66,11 @@ impl Discovery {
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-    ) -> (Stamp, SharedJson) {
+    ) -> (Timestamp, SharedJson) {
         let (state, found) = {
             let mut shared = self.lock();
             let now_ms = self.now_ms();
-            shared.registry.raise_stamp(now_ms, service);
+            shared.registry.raise_timestamp(now_ms, service);
             shared.find_response(now_ms, service, filter, form)
         };
         (state, self.get_or_render(found))
@@ -82,21 +82,21 @@ impl Discovery {
         service: &ServiceKey,
         filter: &Filter,
         form: ResponseFormat,
-        known: Stamp,
-    ) -> Option<(Stamp, SharedJson)> {
+        known: Timestamp,
+    ) -> Option<(Timestamp, SharedJson)> {
         let (state, found) = {
             let mut shared = self.lock();
             let state = shared
                 .registry
-                .service_stamps(service)
+                .service_timestamps(service)
                 .map(|(content, _)| content);
             if state == Some(known) {
                 return None;
             }
-            if known == Stamp::default() {
+            if known == Timestamp::default() {
                 // The subscriber has received nothing from this node, but possibly a higher timestamp from
                 // another node.
-                shared.registry.raise_stamp(self.now_ms(), service);
+                shared.registry.raise_timestamp(self.now_ms(), service);
             }
             if seeded::is_enabled(Bug::PushedEmpty) {
                 let json = empty_response(&shared.registry, service, filter, form);
@@ -120,7 +120,7 @@ impl Discovery {
             ResponseLookup::Job(job) => job,
         };
         if job.is_slow() && is_on_worker_thread() {
-            return tokio::task::block_in_place(|| self.render_exclusively(*job));
+            return tokio::task::block_in_place(|| self.render_one_at_a_time(*job));
         }
         let json = job.render_response();
         self.cache_response(*job, &json);
@@ -129,7 +129,7 @@ impl Discovery {
 
     /// Renders a large response, one at a time. Any number of clients that read large services with different filters
     /// thus occupy a single CPU, and the other worker threads remain free.
-    fn render_exclusively(&self, job: RenderJob) -> SharedJson {
+    fn render_one_at_a_time(&self, job: RenderJob) -> SharedJson {
         let _turn = self
             .slow_render_lock
             .lock()

@@ -24,7 +24,7 @@ const CHANGES_DURING_READ_MAX: usize = 10_000;
 
 /// Whether the registry has loaded the persistent naming data from the raft state machine.
 #[derive(Debug)]
-pub(super) enum RowLoadState {
+pub(super) enum NamingLoadState {
     /// The replicated state is loaded.
     Loaded,
     /// The entire replicated state has to be read.
@@ -33,14 +33,14 @@ pub(super) enum RowLoadState {
     Reading(Vec<ReplicatedNamingValue>),
 }
 
-impl RowLoadState {
+impl NamingLoadState {
     /// Buffers naming changes that arrive while the state machine is being read.
-    fn record(&mut self, changes: &[ReplicatedNamingValue]) {
-        let RowLoadState::Reading(missed) = self else {
+    fn buffer_changes(&mut self, changes: &[ReplicatedNamingValue]) {
+        let NamingLoadState::Reading(missed) = self else {
             return;
         };
         if missed.len() + changes.len() > CHANGES_DURING_READ_MAX {
-            *self = RowLoadState::NotLoaded;
+            *self = NamingLoadState::NotLoaded;
         } else {
             missed.extend_from_slice(changes);
         }
@@ -49,7 +49,7 @@ impl RowLoadState {
 
 /// Tracks the background read of naming data from the replicated state.
 #[derive(Debug, Default)]
-pub(super) struct RowLoader {
+pub(super) struct NamingDataLoader {
     in_progress: Option<JoinHandle<()>>,
     /// Earliest time at which the naming data may be read again.
     next: Option<Instant>,
@@ -57,18 +57,18 @@ pub(super) struct RowLoader {
 
 impl Discovery {
     /// Applies changes of the replicated state. They must come in log order, from one thread.
-    pub fn apply_replicated(&self, changes: &[ReplicatedNamingValue]) {
+    pub fn apply_replicated_changes(&self, changes: &[ReplicatedNamingValue]) {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         for change in changes {
-            shared.registry.apply_replicated(now_ms, change);
+            shared.registry.apply_replicated_value(now_ms, change);
         }
-        shared.row_load_state.record(changes);
+        shared.row_load_state.buffer_changes(changes);
         self.publish_events(&mut shared);
     }
 
     /// Reloads the replicated state after it was replaced entirely. Blocks. Must be called from the thread that calls
-    /// [`Discovery::apply_replicated`].
+    /// [`Discovery::apply_replicated_changes`].
     ///
     /// # Errors
     /// The state cannot be read. Readers still see the previous content, and the read is retried.
@@ -78,52 +78,52 @@ impl Discovery {
         let now_ms = self.now_ms();
         // On an error, a read that is already in progress is discarded too: it may have begun before the state was
         // replaced.
-        let rows = rows.inspect_err(|_| shared.row_load_state = RowLoadState::NotLoaded)?;
-        shared.registry.replace_replicated(now_ms, rows);
-        shared.row_load_state = RowLoadState::Loaded;
+        let rows = rows.inspect_err(|_| shared.row_load_state = NamingLoadState::NotLoaded)?;
+        shared.registry.replace_replicated_values(now_ms, rows);
+        shared.row_load_state = NamingLoadState::Loaded;
         self.publish_events(&mut shared);
         Ok(())
     }
 
     /// Starts loading the naming data from the state machine if necessary, unless a load is in progress. Called
     /// regularly.
-    pub(super) fn read_rows(self: &Arc<Self>, reads: &mut RowLoader) {
+    pub(super) fn start_load_if_needed(self: &Arc<Self>, reads: &mut NamingDataLoader) {
         let busy = reads.in_progress.as_ref().is_some_and(|read| !read.is_finished());
         if busy || reads.next.is_some_and(|next| clock::now() < next) {
             return;
         }
         {
             let mut shared = self.lock();
-            if matches!(shared.row_load_state, RowLoadState::Loaded) {
+            if matches!(shared.row_load_state, NamingLoadState::Loaded) {
                 return;
             }
-            shared.row_load_state = RowLoadState::Reading(Vec::new());
+            shared.row_load_state = NamingLoadState::Reading(Vec::new());
         }
         reads.next = Some(clock::now() + RETRY_DELAY);
         let this = Arc::clone(self);
-        reads.in_progress = Some(tokio::task::spawn_blocking(move || this.read_rows_now()));
+        reads.in_progress = Some(tokio::task::spawn_blocking(move || this.load_naming_data()));
     }
 
-    fn read_rows_now(&self) {
+    fn load_naming_data(&self) {
         let rows = (self.rows)();
         let mut shared = self.lock();
         let now_ms = self.now_ms();
         // If the state is no longer `Reading`, newer data has been applied.
-        let RowLoadState::Reading(missed) = &mut shared.row_load_state else {
+        let NamingLoadState::Reading(missed) = &mut shared.row_load_state else {
             return;
         };
         let missed = std::mem::take(missed);
         match rows {
             Ok(rows) => {
-                shared.registry.replace_replicated(now_ms, rows);
+                shared.registry.replace_replicated_values(now_ms, rows);
                 for change in &missed {
-                    shared.registry.apply_replicated(now_ms, change);
+                    shared.registry.apply_replicated_value(now_ms, change);
                 }
-                shared.row_load_state = RowLoadState::Loaded;
+                shared.row_load_state = NamingLoadState::Loaded;
                 self.publish_events(&mut shared);
             }
             Err(error) => {
-                shared.row_load_state = RowLoadState::NotLoaded;
+                shared.row_load_state = NamingLoadState::NotLoaded;
                 tracing::error!(
                     %error,
                     "failed to read persistent instances, so service queries are rejected; will retry"

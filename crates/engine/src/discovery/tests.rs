@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::rows::{RowLoadState, RowLoader};
+use super::rows::{NamingLoadState, NamingDataLoader};
 use super::*;
 use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -32,11 +32,11 @@ fn register_operation() -> InstanceOperation {
 }
 
 fn open_discovery(dir: &std::path::Path) -> Arc<Discovery> {
-    open_with_rows(dir, Box::new(|| Ok(Vec::new())))
+    open_with_naming_data(dir, Box::new(|| Ok(Vec::new())))
 }
 
-fn open_with_rows(dir: &std::path::Path, rows: ReadNamingRows) -> Arc<Discovery> {
-    let parts = DiscoveryParts {
+fn open_with_naming_data(dir: &std::path::Path, rows: ReadNamingDataFn) -> Arc<Discovery> {
+    let parts = DiscoveryParams {
         capacity: Arc::default(),
         node: 1,
         data_dir: dir.to_owned(),
@@ -97,10 +97,10 @@ async fn nothing_expires_while_expiry_is_disabled() {
         seen.map(|seen| seen.healthy)
     };
     assert_eq!(node.execute(register_operation()), OperationResult::Success);
-    node.set_expiry(false);
+    node.set_expiry_enabled(false);
     tokio::time::sleep(Duration::from_secs(300)).await;
     assert_eq!(healthy(), Some(true));
-    node.set_expiry(true);
+    node.set_expiry_enabled(true);
     tokio::time::sleep(Duration::from_secs(14)).await;
     assert_eq!(healthy(), Some(true), "it has its full time again");
     tokio::time::sleep(Duration::from_secs(2)).await;
@@ -223,7 +223,7 @@ fn events_are_published_immediately() {
     let dir = tempfile::tempdir().unwrap();
     let reported = Arc::new(std::sync::Mutex::new(Vec::new()));
     let notes = Arc::clone(&reported);
-    let node = Discovery::open(DiscoveryParts {
+    let node = Discovery::open(DiscoveryParams {
         capacity: Arc::default(),
         node: 1,
         data_dir: dir.path().to_owned(),
@@ -239,18 +239,18 @@ fn events_are_published_immediately() {
 
 /// A forwarded operation with its logical time, from a node that does not know the instance.
 fn forwarded_request(
-    received_stamp: domain::naming::Stamp,
+    received_timestamp: domain::naming::Timestamp,
     operation: InstanceOperation,
 ) -> forward::Request {
     forward::Request {
         id: 1,
-        received_stamp,
-        highest_known_stamp: domain::naming::Stamp::default(),
+        received_timestamp,
+        highest_known_timestamp: domain::naming::Timestamp::default(),
         operation,
     }
 }
 
-fn forwarded_result(node: &Discovery, request: forward::Request) -> Option<OperationResult> {
+fn execute_forwarded_request(node: &Discovery, request: forward::Request) -> Option<OperationResult> {
     Some(node.execute_forwarded(request)?.result)
 }
 
@@ -300,23 +300,23 @@ async fn late_forwarded_operation_is_not_executed() {
     let asked = now();
     tokio::time::sleep(Duration::from_millis(1_500)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded_request(asked, register_operation())),
+        execute_forwarded_request(&node, forwarded_request(asked, register_operation())),
         Some(OperationResult::Success)
     );
     let deregistered = forwarded_request(asked, instance_operation(OperationKind::Deregister));
     assert_eq!(
-        forwarded_result(&node, deregistered.clone()),
+        execute_forwarded_request(&node, deregistered.clone()),
         Some(OperationResult::NotExecuted),
         "the registration is newer"
     );
     tokio::time::sleep(Duration::from_millis(600)).await;
     assert_eq!(
-        forwarded_result(&node, forwarded_request(asked, register_operation())),
+        execute_forwarded_request(&node, forwarded_request(asked, register_operation())),
         Some(OperationResult::NotExecuted),
         "its sender has done it by now"
     );
     assert_eq!(
-        forwarded_result(
+        execute_forwarded_request(
             &node,
             forwarded_request(now(), instance_operation(OperationKind::Deregister))
         ),
@@ -332,18 +332,18 @@ async fn registration_timestamp_exceeds_forwarder_timestamp() {
     node.execute(register_operation());
     let highest = || {
         node.with_registry(|registry, _| {
-            registry.highest_stamp(&service_key(), &register_operation().endpoint)
+            registry.highest_timestamp(&service_key(), &register_operation().endpoint)
         })
     };
     let first = highest();
-    let highest_known_stamp = domain::naming::Stamp(first.0 + 5);
+    let highest_known_timestamp = domain::naming::Timestamp(first.0 + 5);
     let again = forward::Request {
-        highest_known_stamp,
-        ..forwarded_request(highest_known_stamp, register_operation())
+        highest_known_timestamp,
+        ..forwarded_request(highest_known_timestamp, register_operation())
     };
-    assert_eq!(forwarded_result(&node, again), Some(OperationResult::Success));
+    assert_eq!(execute_forwarded_request(&node, again), Some(OperationResult::Success));
     assert!(
-        highest() > highest_known_stamp,
+        highest() > highest_known_timestamp,
         "no redo: a deregistration of that stamp would hide it"
     );
 }
@@ -412,7 +412,7 @@ async fn deregistration_without_cluster_finds_instance() {
     assert_eq!(registered_clusters(&node), ["c"], "it named the default one");
     let goes = instance_operation(OperationKind::DeregisterAnywhere);
     assert_eq!(
-        forwarded_result(&node, forwarded_request(before, goes.clone())),
+        execute_forwarded_request(&node, forwarded_request(before, goes.clone())),
         Some(OperationResult::NotExecuted),
         "the registration is newer"
     );
@@ -485,7 +485,7 @@ async fn listed_instance_count(node: &Arc<Discovery>) -> Result<usize, Readiness
 
 /// Runs a node with two services of two instances each, removes both instances of the second service, and kills the
 /// node.
-async fn run_and_kill(dir: &std::path::Path) {
+async fn register_instances_and_kill_node(dir: &std::path::Path) {
     let node = open_discovery(dir);
     let tasks = [
         tokio::spawn(Arc::clone(&node).run()),
@@ -568,7 +568,7 @@ async fn single_node_restores_records_after_restart() {
         RecordFileCondition::Old,
     ] {
         let dir = tempfile::tempdir().unwrap();
-        run_and_kill(dir.path()).await;
+        register_instances_and_kill_node(dir.path()).await;
         let file = dir.path().join("instances");
         match kept {
             RecordFileCondition::Intact => {}
@@ -659,9 +659,9 @@ async fn record_file_is_rewritten_only_when_mostly_outdated() {
             operation.endpoint = Endpoint::new("10.0.0.1", port, "");
             assert_eq!(node.execute(operation), OperationResult::Success);
         }
-        node.save_now();
+        node.save_records_now();
     };
-    node.save_now();
+    node.save_records_now();
     let first = inode(dir.path());
     for record in ["a", "b"] {
         say(record);
@@ -678,7 +678,7 @@ async fn record_file_is_rewritten_only_when_mostly_outdated() {
 #[tokio::test(start_paused = true)]
 async fn cluster_waits_for_clients_before_serving_saved_records() {
     let dir = tempfile::tempdir().unwrap();
-    run_and_kill(dir.path()).await;
+    register_instances_and_kill_node(dir.path()).await;
     let node = open_discovery(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -701,7 +701,7 @@ async fn cluster_waits_for_clients_before_serving_saved_records() {
 #[tokio::test(start_paused = true)]
 async fn heartbeat_does_not_confirm_saved_record_after_cluster_restart() {
     let dir = tempfile::tempdir().unwrap();
-    run_and_kill(dir.path()).await;
+    register_instances_and_kill_node(dir.path()).await;
     let node = open_discovery(dir.path());
     node.set_members([1, 2, 3].into());
     let running = tokio::spawn(Arc::clone(&node).run());
@@ -728,7 +728,7 @@ async fn restarted_registry_serves_only_after_loading_replicated_state() {
             false => Ok(vec![persistent_instance(80)]),
         }
     };
-    let node = open_with_rows(dir.path(), Box::new(rows));
+    let node = open_with_naming_data(dir.path(), Box::new(rows));
     let running = tokio::spawn(Arc::clone(&node).run());
     let ports = || {
         let view = node.with_registry(|registry, _| registry.view(&service_key(), &Filter::default()));
@@ -785,14 +785,14 @@ async fn disabled_expiry_keeps_instances_but_tombstones_still_expire() {
     let node = open_discovery(dir.path());
     let running = tokio::spawn(Arc::clone(&node).run());
     tokio::time::sleep(Duration::from_secs(1)).await;
-    node.set_expiry(false);
+    node.set_expiry_enabled(false);
     let mut gone = register_operation();
     gone.endpoint.port = 81;
     assert_eq!(node.execute(register_operation()), OperationResult::Success);
     assert_eq!(node.execute(gone.clone()), OperationResult::Success);
     gone.kind = OperationKind::Deregister;
     assert_eq!(node.execute(gone), OperationResult::Success);
-    let records = || node.with_registry(|registry, _| registry.own_record_count());
+    let records = || node.with_registry(|registry, _| registry.local_record_count());
     assert_eq!(records(), 2);
     tokio::time::sleep(Duration::from_secs(1_200)).await;
     assert_eq!(records(), 1);
@@ -817,9 +817,9 @@ async fn changes_applied_during_read_take_precedence() {
         }
         Ok(vec![persistent_instance(80), persistent_instance(81)])
     };
-    let node = open_with_rows(dir.path(), Box::new(rows));
-    node.lock().row_load_state = RowLoadState::NotLoaded;
-    node.read_rows(&mut RowLoader::default());
+    let node = open_with_naming_data(dir.path(), Box::new(rows));
+    node.lock().row_load_state = NamingLoadState::NotLoaded;
+    node.start_load_if_needed(&mut NamingDataLoader::default());
     begins.recv().expect("it is read");
     let gone = match persistent_instance(80) {
         ReplicatedNamingValue::Instance {
@@ -831,9 +831,9 @@ async fn changes_applied_during_read_take_precedence() {
         },
         other => other,
     };
-    node.apply_replicated(&[gone, persistent_instance(82)]);
+    node.apply_replicated_changes(&[gone, persistent_instance(82)]);
     goes_on.send(()).expect("the read waits");
-    while !matches!(node.lock().row_load_state, RowLoadState::Loaded) {
+    while !matches!(node.lock().row_load_state, NamingLoadState::Loaded) {
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
     let view = node.with_registry(|registry, _| registry.view(&service_key(), &Filter::default()));

@@ -104,7 +104,7 @@ impl TimestampWatermark {
 
     /// Lowers the high-water mark to the last timestamp at the end of a run. Otherwise every graceful restart would
     /// move the clock further ahead of the wall clock. Blocks.
-    pub(super) fn release_unused(&mut self, known: RestartInfo) {
+    pub(super) fn lower_to_last_timestamp(&mut self, known: RestartInfo) {
         // The clients may have been disconnected already. They register again after the restart.
         let in_use = known.in_use || self.stored.in_use;
         self.write(known.lists_ms + 1, RestartInfo { in_use, ..known });
@@ -205,7 +205,7 @@ mod tests {
                 ahead_ms: 0,
                 in_use: false,
             };
-            reserve.release_unused(last);
+            reserve.lower_to_last_timestamp(last);
             assert!(file.load().unwrap().unwrap().reserved > last.lists_ms);
         }
     }

@@ -12,11 +12,11 @@ use prost::Message as _;
 use proto::naming as pb;
 
 use super::forward::{Frame, InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use domain::distro::{IncompleteData, Message, OriginDigest};
+use domain::distro::{IncompleteRegistryStatus, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
-    RecordKey, Revision, Stamp,
+    RecordKey, Revision, Timestamp,
 };
 
 /// Error when decoding a frame.
@@ -96,7 +96,7 @@ pub fn encode_message(message: &Message) -> Bytes {
             more: bucket.more,
         }),
         Message::Stamps(stamps) => Wire::Stamps(pb::Stamps {
-            stamps: stamps.iter().map(stamp_to_wire).collect(),
+            stamps: stamps.iter().map(timestamp_to_wire).collect(),
         }),
     };
     pb::Distro { message: Some(wire) }.encode_to_vec().into()
@@ -159,7 +159,7 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
             deltas: deltas_from_wire(all.services)?,
         }),
         Wire::Stamps(all) => {
-            let stamped = |one: pb::ServiceStamp| Ok((service_from_wire(one.service)?, Stamp(one.stamp)));
+            let stamped = |one: pb::ServiceStamp| Ok((service_from_wire(one.service)?, Timestamp(one.stamp)));
             let stamps: Result<_, WireError> = all.stamps.into_iter().map(stamped).collect();
             Message::Stamps(stamps?)
         }
@@ -167,13 +167,13 @@ pub fn decode_message(frame: Bytes) -> Result<Option<Message>, WireError> {
 }
 
 /// Encodes a message of a forwarding stream.
-pub fn encode_forward(frame: &Frame) -> Bytes {
+pub fn encode_forward_frame(frame: &Frame) -> Bytes {
     use pb::forward::Frame as Wire;
     let wire = match frame {
         Frame::Request(request) => pb::Forward {
             id: request.id,
-            asked: request.received_stamp.0,
-            above: request.highest_known_stamp.0,
+            asked: request.received_timestamp.0,
+            above: request.highest_known_timestamp.0,
             frame: Some(Wire::Act(operation_to_wire(&request.operation))),
         },
         Frame::Reply(reply) => pb::Forward {
@@ -189,7 +189,7 @@ pub fn encode_forward(frame: &Frame) -> Bytes {
 ///
 /// # Errors
 /// See [`WireError`].
-pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
+pub fn decode_forward_frame(frame: Bytes) -> Result<Option<Frame>, WireError> {
     use pb::forward::Frame as Wire;
     size::check_decoded_size(&frame, &size::FORWARD)?;
     let pb::Forward {
@@ -203,8 +203,8 @@ pub fn decode_forward(frame: Bytes) -> Result<Option<Frame>, WireError> {
         Some(Wire::Act(operation)) => operation_from_wire(operation)?.map(|operation| {
             Frame::Request(Request {
                 id,
-                received_stamp: Stamp(asked),
-                highest_known_stamp: Stamp(above),
+                received_timestamp: Timestamp(asked),
+                highest_known_timestamp: Timestamp(above),
                 operation,
             })
         }),
@@ -242,19 +242,19 @@ fn buckets_from_wire(asked: Vec<u32>) -> Result<Vec<usize>, WireError> {
     asked.into_iter().map(bucket_from_wire).collect()
 }
 
-fn client_wait_ms_to_wire(lacks: &Option<IncompleteData>) -> u64 {
+fn client_wait_ms_to_wire(lacks: &Option<IncompleteRegistryStatus>) -> u64 {
     lacks.map(|lacks| lacks.remaining_wait_ms).unwrap_or_default()
 }
 
 fn logical_times_from_wire(lists: u64, records: u64) -> LogicalTimes {
     LogicalTimes {
-        lists: Stamp(lists),
-        records: Stamp(records),
+        lists: Timestamp(lists),
+        records: Timestamp(records),
     }
 }
 
-fn incomplete_data_from_wire(lacks: bool, remaining_wait_ms: u64) -> Option<IncompleteData> {
-    lacks.then_some(IncompleteData { remaining_wait_ms })
+fn incomplete_data_from_wire(lacks: bool, remaining_wait_ms: u64) -> Option<IncompleteRegistryStatus> {
+    lacks.then_some(IncompleteRegistryStatus { remaining_wait_ms })
 }
 
 fn origin_digest_to_wire(heard: &OriginDigest) -> pb::Heard {
@@ -298,7 +298,7 @@ fn service_from_wire(service: Option<pb::Service>) -> Result<ServiceKey, WireErr
     Ok(ServiceKey::new(&namespace, &service.group, &service.name))
 }
 
-fn stamp_to_wire((service, stamp): &(ServiceKey, Stamp)) -> pb::ServiceStamp {
+fn timestamp_to_wire((service, stamp): &(ServiceKey, Timestamp)) -> pb::ServiceStamp {
     pb::ServiceStamp {
         service: Some(service_to_wire(service)),
         stamp: stamp.0,
@@ -356,7 +356,7 @@ fn deltas_from_wire(services: Vec<pb::Deltas>) -> Result<Vec<Delta>, WireError> 
     for group in services {
         let service = service_from_wire(group.service)?;
         for delta in group.deltas {
-            all.push(delta_from_wire(&service, Stamp(group.service_stamp), delta)?);
+            all.push(delta_from_wire(&service, Timestamp(group.service_stamp), delta)?);
         }
     }
     Ok(all)
@@ -395,7 +395,7 @@ fn owner_from_wire(connection: &str) -> Owner {
     }
 }
 
-fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta) -> Result<Delta, WireError> {
+fn delta_from_wire(service: &ServiceKey, service_stamp: Timestamp, delta: pb::Delta) -> Result<Delta, WireError> {
     let owner = owner_from_wire(&delta.connection);
     let body = match delta.written {
         None => None,
@@ -420,7 +420,7 @@ fn delta_from_wire(service: &ServiceKey, service_stamp: Stamp, delta: pb::Delta)
             owner,
         },
         revision: Revision(delta.revision),
-        written: body.map(|body| (Stamp(delta.stamp), body)),
+        written: body.map(|body| (Timestamp(delta.stamp), body)),
         service_stamp,
     })
 }

@@ -117,13 +117,13 @@ impl ConnectionHandle {
     }
 
     /// Returns whether the remote side has stopped reading although data is waiting to be sent.
-    pub fn is_blocked(&self) -> bool {
+    pub fn is_write_blocked(&self) -> bool {
         self.blocked.load(Ordering::Relaxed)
     }
 
     /// Milliseconds for which the remote side has read nothing; 0 if it is reading.
-    pub fn blocked_for_ms(&self) -> u64 {
-        if !self.is_blocked() {
+    pub fn write_blocked_ms(&self) -> u64 {
+        if !self.is_write_blocked() {
             return 0;
         }
         self.age_ms()
@@ -134,10 +134,10 @@ impl ConnectionHandle {
     ///
     /// # Cancel safety
     /// Cancel safe.
-    pub async fn wait_until_unblocked(&self) {
+    pub async fn wait_until_writable(&self) {
         loop {
             let notified = self.unblocked.notified();
-            if !self.is_blocked() {
+            if !self.is_write_blocked() {
                 return;
             }
             notified.await;

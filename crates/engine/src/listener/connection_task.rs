@@ -193,7 +193,7 @@ impl ConnectionTask {
                     self.deadline = None;
                 }
                 if let (Some(inbound), Some(pings)) = (&self.inbound, self.http.protocol.ping_pong()) {
-                    inbound.attach_pings(pings);
+                    inbound.attach_ping_handle(pings);
                 }
                 self.http.protocol.set_target_window_size(PEER_WINDOW_BYTES);
                 if let Err(error) = self.http.protocol.set_initial_window_size(PEER_WINDOW_BYTES) {
@@ -244,7 +244,7 @@ impl ConnectionTask {
                 }
                 let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
                 self.server
-                    .log_violation(self.connection.remote, "gRPC connection was rejected", &reason);
+                    .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
@@ -258,7 +258,7 @@ impl ConnectionTask {
                 let reason =
                     "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
                 self.server
-                    .log_violation(self.connection.remote, "gRPC connection was rejected", &reason);
+                    .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {
@@ -355,7 +355,7 @@ impl Future for ConnectionTask {
                     if error.is_io() {
                         debug!(remote = %this.connection.remote, "connection error: {error}");
                     } else {
-                        this.server.log_violation(
+                        this.server.log_connection_failure(
                             this.connection.remote,
                             "gRPC connection failed with an HTTP/2 protocol error",
                             &error,

@@ -281,7 +281,7 @@ fn test_identity(id: u64) -> Identity {
         boot: Boot(1),
         feature_level: 1,
         address: String::new(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 

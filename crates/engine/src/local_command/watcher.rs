@@ -43,7 +43,7 @@ impl DirectoryWatcher {
     ///
     /// # Cancel safety
     /// Cancel safe. For a single caller at a time.
-    pub async fn next(&self) {
+    pub async fn wait_for_new_file(&self) {
         self.0.notified().await;
     }
 }
@@ -79,7 +79,7 @@ mod tests {
         for _ in 0..3 {
             fs::write(&draft, "x").unwrap();
             fs::rename(&draft, &file).unwrap();
-            let noticed = tokio::time::timeout(SAFETY_POLL_INTERVAL / 2, arrivals.next()).await;
+            let noticed = tokio::time::timeout(SAFETY_POLL_INTERVAL / 2, arrivals.wait_for_new_file()).await;
             assert!(noticed.is_ok(), "the system reports nothing");
         }
     }

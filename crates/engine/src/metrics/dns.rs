@@ -2,7 +2,7 @@
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
-use super::{Page, names};
+use super::{MetricsWriter, names};
 
 /// Outcome of handling a DNS message.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -53,17 +53,17 @@ pub struct DnsMetrics {
 
 impl DnsMetrics {
     /// Counts a DNS message received over UDP.
-    pub fn count_udp(&self, outcome: DnsOutcome) {
+    pub fn record_udp_query(&self, outcome: DnsOutcome) {
         self.udp[outcome as usize].fetch_add(1, Relaxed);
     }
 
     /// Counts a DNS message received over TCP.
-    pub fn count_tcp(&self, outcome: DnsOutcome) {
+    pub fn record_tcp_query(&self, outcome: DnsOutcome) {
         self.tcp[outcome as usize].fetch_add(1, Relaxed);
     }
 
     /// Writes the metrics. A node without a DNS port has no `counters`, and no time series.
-    pub fn render(counters: Option<&DnsMetrics>, page: &mut Page) {
+    pub fn render(counters: Option<&DnsMetrics>, page: &mut MetricsWriter) {
         let Some(counters) = counters else {
             let families = [names::DNS_QUESTIONS, names::DNS_CONNECTIONS, names::DNS_EVICTED];
             return families.iter().for_each(|family| page.add_header(family));

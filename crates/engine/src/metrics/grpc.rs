@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::histogram::Histogram;
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 
 /// Counters of the gRPC port.
 #[derive(Debug)]
@@ -151,7 +151,7 @@ impl GrpcMetrics {
     }
 
     /// Writes the request durations under the metric names that Nacos uses.
-    pub fn render_as_nacos(&self, page: &mut Page) {
+    pub fn render_nacos_metrics(&self, page: &mut MetricsWriter) {
         for request in self.used_request_types() {
             let labels = [("requestClass", request.name)];
             page.add_summary(&names::NACOS_GRPC, &labels, &request.duration.read());
@@ -159,7 +159,7 @@ impl GrpcMetrics {
     }
 
     /// Writes the gRPC metrics. Request types without any request are omitted, except the first.
-    pub fn render(&self, page: &mut Page) {
+    pub fn render(&self, page: &mut MetricsWriter) {
         let load = |count: &AtomicU64| count.load(Relaxed);
         for request in self.used_request_types() {
             for (count, result) in [(&request.succeeded, "success"), (&request.failed, "failure")] {

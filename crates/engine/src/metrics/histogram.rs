@@ -28,8 +28,8 @@ impl Histogram {
     }
 
     /// Reads the current values. The read is not atomic, so concurrent observations may be included only in part.
-    pub fn read(&self) -> Buckets {
-        Buckets {
+    pub fn read(&self) -> HistogramSnapshot {
+        HistogramSnapshot {
             bounds: BOUNDS_US.iter().map(|us| *us as f64 / 1e6).collect(),
             counts: self.buckets.iter().map(|count| count.load(Relaxed)).collect(),
             sum: self.sum_us.load(Relaxed) as f64 / 1e6,
@@ -39,7 +39,7 @@ impl Histogram {
 
 /// Values of a histogram, in the unit of its metric.
 #[derive(Clone, Debug, PartialEq)]
-pub struct Buckets {
+pub struct HistogramSnapshot {
     /// Inclusive upper bounds, in ascending order.
     pub bounds: Vec<f64>,
     /// Count per bucket, not cumulative. There is one more bucket than bounds.

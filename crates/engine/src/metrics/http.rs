@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::histogram::Histogram;
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 
 /// Counters of the HTTP port.
 #[derive(Debug)]
@@ -93,7 +93,7 @@ impl HttpMetrics {
     }
 
     /// Writes the request durations under the metric names that Nacos uses.
-    pub fn render_as_nacos(&self, page: &mut Page) {
+    pub fn render_nacos_metrics(&self, page: &mut MetricsWriter) {
         for route in self.used_routes() {
             let labels = [("method", route.method), ("uri", route.path)];
             page.add_summary(&names::NACOS_HTTP, &labels, &route.duration.read());
@@ -101,7 +101,7 @@ impl HttpMetrics {
     }
 
     /// Writes the HTTP metrics. Routes without any request are omitted.
-    pub fn render(&self, page: &mut Page) {
+    pub fn render(&self, page: &mut MetricsWriter) {
         for route in self.used_routes() {
             for (count, class) in route.classes.iter().zip(["1xx", "2xx", "3xx", "4xx", "5xx"]) {
                 let count = count.load(Relaxed);

@@ -5,15 +5,15 @@ use std::sync::{Mutex, PoisonError};
 use storage::platform::{FileLimit, exhausted_file_limit};
 
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 use crate::platform::{self, read_kernel_file};
 
 /// Writes the process metrics: CPU time, memory, threads and file descriptors.
-pub fn render(page: &mut Page) {
+pub fn render(page: &mut MetricsWriter) {
     let (Some(stat), Some((page_bytes, ticks))) = (ProcessStat::read(), platform::kernel_units()) else {
         return;
     };
-    page.add_number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
+    page.add_float(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
     page.add_integer(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
     page.add_integer(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
     if let Some(open) = platform::open_files() {
@@ -25,9 +25,9 @@ pub fn render(page: &mut Page) {
     page.add_integer(&names::PROCESS_THREADS, &[], stat.threads);
     let times = read_kernel_file("/proc/stat").unwrap_or_default();
     if let Some(times) = CpuTimes::parse(&times) {
-        page.add_number(&names::SYSTEM_CPU, &[], times.utilization_since_last());
+        page.add_float(&names::SYSTEM_CPU, &[], times.utilization_since_last_call());
     }
-    page.add_number(&names::SYSTEM_LOAD, &[], machine_load().load);
+    page.add_float(&names::SYSTEM_LOAD, &[], machine_load().load);
 }
 
 /// CPU times of the machine since boot, in ticks.
@@ -51,7 +51,7 @@ impl CpuTimes {
     }
 
     /// CPU utilization since the previous call, or since boot on the first call.
-    fn utilization_since_last(self) -> f64 {
+    fn utilization_since_last_call(self) -> f64 {
         static LAST_CPU_READING: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
         let mut last = LAST_CPU_READING.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(share) = self.utilization_since_reading(last.0) {
@@ -198,7 +198,7 @@ mod tests {
 
     #[test]
     fn current_process_reports_memory_and_threads() {
-        let mut page = Page::new();
+        let mut page = MetricsWriter::new();
         render(&mut page);
         let text = page.finish();
         assert!(text.contains("process_resident_memory_bytes "), "{text}");

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::histogram::Histogram;
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 
 /// Counters of notifications about changed configs.
 #[derive(Debug, Default)]
@@ -20,7 +20,7 @@ pub struct ConfigPushMetrics {
 
 impl ConfigPushMetrics {
     /// Writes the config push metrics in the Prometheus text format.
-    pub fn render(&self, page: &mut Page) {
+    pub fn render(&self, page: &mut MetricsWriter) {
         page.add_integer(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
         page.add_integer(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
         page.add_histogram(&names::PUSH_DELAY, &[], &self.delay.read());
@@ -72,7 +72,7 @@ impl NamingPushMetrics {
     }
 
     /// Returns the statistics of pushes. `reset` clears the average and the longest time afterwards.
-    pub fn state(&self, reset: bool) -> PushStatistics {
+    pub fn statistics(&self, reset: bool) -> PushStatistics {
         let read = |count: &AtomicU64| match reset {
             true => count.swap(0, Relaxed),
             false => count.load(Relaxed),
@@ -92,7 +92,7 @@ impl NamingPushMetrics {
     }
 
     /// Writes the service push metrics in the Prometheus text format.
-    pub fn render(&self, page: &mut Page) {
+    pub fn render(&self, page: &mut MetricsWriter) {
         for (count, result) in [(&self.succeeded, "acked"), (&self.failed, "failed")] {
             page.add_integer(&names::NAMING_PUSHES, &[("result", result)], count.load(Relaxed));
         }
@@ -113,7 +113,7 @@ mod tests {
     #[test]
     fn reset_clears_average_and_maximum() {
         let pushes = NamingPushMetrics::default();
-        assert_eq!(pushes.state(false), PushStatistics::default());
+        assert_eq!(pushes.statistics(false), PushStatistics::default());
         pushes.record_ack(Duration::from_millis(1));
         pushes.record_ack(Duration::from_millis(3));
         pushes.failed.fetch_add(1, Relaxed);
@@ -123,12 +123,12 @@ mod tests {
             average_ms: 2.0,
             longest_ms: 3.0,
         };
-        assert_eq!(pushes.state(true), expected);
+        assert_eq!(pushes.statistics(true), expected);
         let after = PushStatistics {
             average_ms: 0.0,
             longest_ms: 0.0,
             ..expected
         };
-        assert_eq!(pushes.state(false), after);
+        assert_eq!(pushes.statistics(false), after);
     }
 }

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use super::histogram::Buckets;
+use super::histogram::HistogramSnapshot;
 use super::names::{Family, Kind};
 
 /// Name and value of a label.
@@ -10,22 +10,22 @@ pub type Label<'a> = (&'a str, &'a str);
 
 /// Builder for a metrics response in the Prometheus text format.
 #[derive(Debug, Default)]
-pub struct Page {
+pub struct MetricsWriter {
     text: String,
     current: &'static str,
 }
 
-impl Page {
+impl MetricsWriter {
     /// Creates a writer without any metrics.
-    pub fn new() -> Page {
-        Page {
+    pub fn new() -> MetricsWriter {
+        MetricsWriter {
             text: String::with_capacity(16 << 10),
             current: "",
         }
     }
 
     /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
-    pub fn add_number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
+    pub fn add_float(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
         self.add_header(family);
         self.write_sample(family.name, "", labels, None, value.into());
@@ -33,11 +33,11 @@ impl Page {
 
     /// Adds an integer, which may be larger than a float can represent exactly.
     pub fn add_integer(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
-        self.add_number(family, labels, value as f64);
+        self.add_float(family, labels, value as f64);
     }
 
     /// Adds a histogram.
-    pub fn add_histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &HistogramSnapshot) {
         debug_assert!(family.kind == Kind::Histogram);
         self.add_header(family);
         let mut sum = 0;
@@ -60,7 +60,7 @@ impl Page {
     }
 
     /// Adds the sum and the count of a histogram.
-    pub fn add_summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &HistogramSnapshot) {
         debug_assert!(family.kind == Kind::Summary);
         self.add_header(family);
         let count: u64 = buckets.counts.iter().sum();
@@ -128,11 +128,11 @@ mod tests {
 
     #[test]
     fn renders_text_format() {
-        let mut page = Page::new();
+        let mut page = MetricsWriter::new();
         page.add_integer(&names::RAFT_TERM, &[], 3);
         page.add_integer(&names::RAFT_ROLE, &[("role", "leader")], 1);
         page.add_integer(&names::RAFT_ROLE, &[("role", "a\"b\\c\n")], 0);
-        let buckets = Buckets {
+        let buckets = HistogramSnapshot {
             bounds: vec![0.001, 1.0],
             counts: vec![1, 2, 3],
             sum: 7.5,

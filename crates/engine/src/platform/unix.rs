@@ -96,7 +96,7 @@ pub fn allow_address_reuse(socket: &TcpSocket) -> io::Result<()> {
 /// File metadata used to detect changes. The modification time is not enough: tools that copy files preserve it, and
 /// two certificates often have the same size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileStamp {
+pub struct FileTimestamp {
     device: u64,
     inode: u64,
     size: u64,
@@ -104,11 +104,11 @@ pub struct FileStamp {
     changed: (i64, i64),
 }
 
-impl FileStamp {
+impl FileTimestamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn from_path(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileTimestamp> {
         let about = fs::metadata(path).ok()?;
-        Some(FileStamp {
+        Some(FileTimestamp {
             device: about.dev(),
             inode: about.ino(),
             size: about.len(),

@@ -68,17 +68,17 @@ pub fn allow_address_reuse(_: &TcpSocket) -> io::Result<()> {
 
 /// File metadata used to detect changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileStamp {
+pub struct FileTimestamp {
     size: u64,
     created: u64,
     written: u64,
 }
 
-impl FileStamp {
+impl FileTimestamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn from_path(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileTimestamp> {
         let about = fs::metadata(path).ok()?;
-        Some(FileStamp {
+        Some(FileTimestamp {
             size: about.len(),
             created: about.creation_time(),
             written: about.last_write_time(),

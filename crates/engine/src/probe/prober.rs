@@ -124,7 +124,7 @@ impl Prober {
     ) -> Result<(), ProbeResult> {
         let exchange = async {
             stream
-                .write_all(request_head(host, port, check).as_bytes())
+                .write_all(build_http_request(host, port, check).as_bytes())
                 .await
                 .ok()?;
             read_http_status(&mut stream).await
@@ -142,7 +142,7 @@ impl Prober {
     }
 }
 
-fn request_head(host: &str, port: u16, check: &HttpCheck) -> String {
+fn build_http_request(host: &str, port: u16, check: &HttpCheck) -> String {
     let host = if host.contains(':') && !host.starts_with('[') {
         format!("[{host}]")
     } else {
@@ -214,7 +214,7 @@ mod tests {
             headers: vec![("x-a".into(), "b c".into())],
             expected: 200,
         };
-        let head = request_head("::1", 80, &check);
+        let head = build_http_request("::1", 80, &check);
         assert!(
             head.starts_with("GET /up?a=1 HTTP/1.1\r\nhost: [::1]:80\r\n"),
             "{head}"

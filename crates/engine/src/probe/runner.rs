@@ -44,7 +44,7 @@ pub type ReportHealthChanges =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
 /// Arguments of [`ProbeRunner::new`].
-pub struct ProbeRunnerParts {
+pub struct ProbeRunnerParams {
     /// The kinds of health checks that are enabled.
     pub allowed: AllowedChecks,
     /// Performs the TCP and HTTP health checks.
@@ -62,7 +62,7 @@ pub struct ProbeRunner {
     schedule: Mutex<ProbeSchedule>,
     started: Instant,
     changed: Notify,
-    parts: ProbeRunnerParts,
+    parts: ProbeRunnerParams,
     has_warned_of_mysql: AtomicBool,
     has_logged_off: AtomicBool,
     has_warned_of_forbidden: AtomicBool,
@@ -84,7 +84,7 @@ struct ProbeTasks {
 
 impl ProbeRunner {
     /// Creates the health checker without instances.
-    pub fn new(parts: ProbeRunnerParts) -> Arc<ProbeRunner> {
+    pub fn new(parts: ProbeRunnerParams) -> Arc<ProbeRunner> {
         Arc::new(ProbeRunner {
             schedule: Mutex::default(),
             started: clock::now(),
@@ -168,7 +168,7 @@ impl ProbeRunner {
         };
         loop {
             let next = self.start_due_checks(&mut work);
-            self.start_report(&mut work);
+            self.start_health_report(&mut work);
             tokio::select! {
                 () = sleep_until(next) => {}
                 () = self.changed.notified() => {}
@@ -181,7 +181,7 @@ impl ProbeRunner {
                         "health check panicked: the instance will not be checked until its cluster settings change"
                     ),
                 },
-                () = wait_for_report(&mut work.reporting) => work.reporting = None,
+                () = wait_for_health_report(&mut work.reporting) => work.reporting = None,
             }
         }
     }
@@ -240,7 +240,7 @@ impl ProbeRunner {
 
     /// Proposes all pending health changes in one batch, unless a proposal is in progress. Batches therefore grow
     /// under load.
-    fn start_report(&self, work: &mut ProbeTasks) {
+    fn start_health_report(&self, work: &mut ProbeTasks) {
         if work.reporting.is_some() || work.waiting.is_empty() {
             return;
         }
@@ -265,7 +265,7 @@ impl ProbeRunner {
 }
 
 /// Waits for the health report in progress. Never completes if there is none.
-async fn wait_for_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
+async fn wait_for_health_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,
         None => std::future::pending().await,

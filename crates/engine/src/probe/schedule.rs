@@ -117,7 +117,7 @@ struct CheckedInstance {
 }
 
 impl CheckedInstance {
-    fn record(&mut self, at_ms: u64, found: ProbeResult) {
+    fn record_check_result(&mut self, at_ms: u64, found: ProbeResult) {
         let failure = match found {
             ProbeResult::Healthy { .. } => None,
             ProbeResult::TransientFailure(failure) | ProbeResult::DefiniteFailure(failure) => Some(failure),
@@ -173,8 +173,8 @@ impl ProbeSchedule {
                 cluster,
                 value,
             } => {
-                self.set_cluster(service, cluster, value.as_ref());
-                self.schedule_cluster(now_ms, service, cluster);
+                self.set_cluster_settings(service, cluster, value.as_ref());
+                self.schedule_cluster_checks(now_ms, service, cluster);
             }
             ReplicatedNamingValue::Instance {
                 service,
@@ -221,7 +221,7 @@ impl ProbeSchedule {
         }
     }
 
-    fn set_cluster(&mut self, service: &ServiceKey, cluster: &Arc<str>, set: Option<&ClusterMetadata>) {
+    fn set_cluster_settings(&mut self, service: &ServiceKey, cluster: &Arc<str>, set: Option<&ClusterMetadata>) {
         let place = (service.clone(), Arc::clone(cluster));
         let Some(set) = set else {
             self.clusters.remove(&place);
@@ -238,7 +238,7 @@ impl ProbeSchedule {
     }
 
     /// Schedules checks after the settings of a cluster have changed, for instances that had none before.
-    fn schedule_cluster(&mut self, now_ms: u64, service: &ServiceKey, cluster: &Arc<str>) {
+    fn schedule_cluster_checks(&mut self, now_ms: u64, service: &ServiceKey, cluster: &Arc<str>) {
         let first = Endpoint {
             ip: "".into(),
             port: 0,
@@ -344,7 +344,7 @@ impl ProbeSchedule {
                 (false, bounds.max_ms)
             }
         };
-        checked.record(now_ms, found);
+        checked.record_check_result(now_ms, found);
         checked.average_response_ms = bounds.next_interval_ms(checked.average_response_ms, took_ms);
         let asked = !matches!(found, ProbeResult::Forbidden | ProbeResult::Skipped);
         if !asked {

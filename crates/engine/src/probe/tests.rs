@@ -62,7 +62,7 @@ fn start_probes(
         Box::pin(std::future::ready(())) as std::pin::Pin<Box<dyn Future<Output = ()> + Send>>
     };
     let networks = networks.iter().map(|text| text.parse().expect("a network"));
-    let created = ProbeRunner::new(ProbeRunnerParts {
+    let created = ProbeRunner::new(ProbeRunnerParams {
         allowed,
         prober: Arc::new(Prober {
             connect_timeout: TEN_YEAR_TIMEOUT,

@@ -9,9 +9,9 @@ use tokio::time::Instant;
 
 use super::config_watcher::ConfigWatcher;
 use super::fuzzy::FuzzyPush;
-use super::listeners::Listeners;
-use super::new_clients::{NewClient, RecentChanges};
-use super::watch::Watch;
+use super::listeners::WatchIndex;
+use super::new_clients::{ClientWithoutListeners, RecentConfigChanges};
+use super::watch::ClientConfigWatches;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::ConfigPushMetrics;
@@ -48,11 +48,11 @@ pub struct ConfigPush {
 
 #[derive(Debug, Default)]
 pub(super) struct ConfigListeners {
-    pub(super) listeners: Listeners<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
+    pub(super) listeners: WatchIndex<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
     /// Number of clients that are waiting in a long poll.
     pub(super) long_polls: usize,
     /// Recent config changes, for clients that connect shortly afterwards.
-    pub(super) recent: RecentChanges,
+    pub(super) recent: RecentConfigChanges,
     /// Watched configs that have changed and whose clients have not been notified yet. There is at most one entry
     /// for each watched config.
     due: HashMap<ConfigKey, PendingConfigChange>,
@@ -93,10 +93,10 @@ impl PendingConfigChange {
 
 impl ConfigPush {
     /// Creates the config notifier, without watches. Listeners that exceed the capacity are rejected
-    /// ([`Listeners::has_capacity`]).
+    /// ([`WatchIndex::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
         let push = ConfigPush::default();
-        push.lock().listeners = Listeners::new(capacity);
+        push.lock().listeners = WatchIndex::new(capacity);
         Arc::new(push)
     }
 
@@ -106,7 +106,7 @@ impl ConfigPush {
         let now = clock::now();
         let mut shared = self.lock();
         for event in events {
-            self.record_existence(&event);
+            self.record_creation_or_deletion(&event);
             if let Event::ConfigChanged { key, .. } = &event {
                 shared.recent.record(key.clone(), now);
             }
@@ -145,7 +145,7 @@ impl ConfigPush {
         }
     }
 
-    fn record_existence(&self, event: &Event) {
+    fn record_creation_or_deletion(&self, event: &Event) {
         match event {
             Event::ConfigChanged {
                 key, before, after, ..
@@ -169,11 +169,11 @@ impl ConfigPush {
     async fn run_config_push_loop(&self) {
         loop {
             self.changed.notified().await;
-            self.mark_changed().await;
+            self.dispatch_changes().await;
         }
     }
 
-    async fn mark_changed(&self) {
+    async fn dispatch_changes(&self) {
         let (due, reloaded, noted) = {
             let mut shared = self.lock();
             let due = std::mem::take(&mut shared.due);
@@ -192,7 +192,7 @@ impl ConfigPush {
             }
         }
         for (key, change) in due {
-            self.mark_watchers(&key, &change, &mut marked).await;
+            self.notify_watchers(&key, &change, &mut marked).await;
         }
         self.last_change_sequence.send_if_modified(|last| {
             let is_news = *last != noted;
@@ -206,7 +206,7 @@ impl ConfigPush {
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
     /// visited. A new watch was added after the change, so its client sees the change when it compares.
-    async fn mark_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
+    async fn notify_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
         let mut below = usize::MAX;
         while below > 0 {
             // Under the lock only pointers are copied, because waking a task takes far longer.
@@ -236,20 +236,20 @@ impl ConfigPush {
         ip: &str,
         tag: Option<&str>,
         labels: Option<Arc<ClientLabels>>,
-    ) -> Watch {
+    ) -> ClientConfigWatches {
         let watcher = Arc::new(ConfigWatcher::new(id, ip, tag, labels));
         let mut shared = self.lock();
         shared.long_polls += usize::from(id.is_empty());
         let id = shared.listeners.add_watcher(Arc::clone(&watcher));
-        Watch::new(Arc::clone(self), id, watcher)
+        ClientConfigWatches::new(Arc::clone(self), id, watcher)
     }
 
     /// Registers a client that is expected to listen to configs in a namespace but has not specified them yet.
     /// `namespace` may be any alias of the namespace.
-    pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> NewClient {
+    pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> ClientWithoutListeners {
         // Subscribe first, so that no change in between is missed.
         let last_change = self.last_change_sequence.subscribe();
-        NewClient::new(
+        ClientWithoutListeners::new(
             Arc::clone(self),
             NamespaceId::new(namespace),
             last_change,
@@ -268,7 +268,7 @@ impl ConfigPush {
         ip: &str,
         tag: Option<&str>,
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
-    ) -> Result<Watch, TooManyWatches> {
+    ) -> Result<ClientConfigWatches, TooManyWatches> {
         let mut watch = self.register_client("", ip, tag, None);
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
@@ -366,7 +366,7 @@ impl ConfigPush {
     }
 
     /// Number of clients that are waiting in a long poll.
-    pub fn long_polls(&self) -> usize {
+    pub fn long_poll_count(&self) -> usize {
         self.lock().long_polls
     }
 
@@ -420,13 +420,13 @@ mod tests {
         }
     }
 
-    fn watch(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> Watch {
+    fn watch_configs(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> ClientConfigWatches {
         let mut keys: Vec<_> = names.iter().map(|name| config_key(name)).collect();
         let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         push.watch(ip, None, keys).expect("there is room")
     }
 
-    async fn wait_for_notification(watch: &Watch) -> Option<ItemSelection<Slot>> {
+    async fn wait_for_notification(watch: &ClientConfigWatches) -> Option<ItemSelection<Slot>> {
         let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().wait_for_changes()).await;
         due.ok().map(|due| due.selection)
     }
@@ -434,21 +434,21 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
-        let (a, b) = (watch(&push, "1", &["x", "y"]), watch(&push, "2", &["y", "z"]));
+        let (a, b) = (watch_configs(&push, "1", &["x", "y"]), watch_configs(&push, "2", &["y", "z"]));
         push.on_change(vec![
             config_changed_event("x"),
             config_changed_event("none"),
             config_changed_event("x"),
         ]);
         assert_eq!(push.lock().due.len(), 1, "what nobody watches is not kept");
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             wait_for_notification(&a).await,
             Some(ItemSelection::Some([Slot(0)].into()))
         );
         assert_eq!(wait_for_notification(&b).await, None);
         push.on_change(vec![config_changed_event("y")]);
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             wait_for_notification(&a).await,
             Some(ItemSelection::Some([Slot(1)].into()))
@@ -458,7 +458,7 @@ mod tests {
             Some(ItemSelection::Some([Slot(0)].into()))
         );
         push.on_change(vec![Event::Reloaded { index: Index(9) }]);
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             (wait_for_notification(&a).await, wait_for_notification(&b).await),
             (Some(ItemSelection::All), Some(ItemSelection::All))
@@ -470,8 +470,8 @@ mod tests {
         let push = ConfigPush::new(Arc::default());
         let names: Vec<String> = (0..3 * WATCHES_PER_LOCK + 1).map(|n| n.to_string()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let many = watch(&push, "1", &names);
-        let one = watch(&push, "2", &["5"]);
+        let many = watch_configs(&push, "1", &names);
+        let one = watch_configs(&push, "2", &["5"]);
         assert_eq!(push.watch_counts(), (2, names.len(), names.len() + 1));
         drop(many);
         assert_eq!(push.watch_counts(), (1, 1, 1));
@@ -498,7 +498,7 @@ mod tests {
         drop(rejected);
         assert_eq!(push.watch_counts(), before);
         drop(held);
-        drop(watch(&push, "2", &["a", "b"]));
+        drop(watch_configs(&push, "2", &["a", "b"]));
     }
 
     #[test]
@@ -516,7 +516,7 @@ mod tests {
     #[test]
     fn greedy_clients_cannot_exhaust_budget() {
         let push = ConfigPush::new(Arc::default());
-        let add = |watch: &mut Watch, number: usize| {
+        let add = |watch: &mut ClientConfigWatches, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
             watch
                 .add(&mut config_key(&name), ClientConfigVersion::Absent)
@@ -553,7 +553,7 @@ mod tests {
         let mut keys = [config_key("a"), config_key("b")];
         let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Absent];
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
-        let _second = watch(&push, "10.0.0.2", &["b"]);
+        let _second = watch_configs(&push, "10.0.0.2", &["b"]);
         assert_eq!(
             push.listener_addresses(&config_key("a")),
             BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])

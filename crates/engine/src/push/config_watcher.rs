@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-use super::dirty_marks::{DirtyMarks, MarkedItems};
+use super::dirty_marks::{DirtySet, DirtyItems};
 use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
@@ -24,7 +24,7 @@ pub struct ConfigWatcher {
     labels: Option<Arc<ClientLabels>>,
     /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
-    marks: DirtyMarks<Slot>,
+    marks: DirtySet<Slot>,
 }
 
 impl ConfigWatcher {
@@ -41,7 +41,7 @@ impl ConfigWatcher {
             tag: Mutex::new(tag.map(Box::from)),
             labels,
             received: Mutex::default(),
-            marks: DirtyMarks::default(),
+            marks: DirtySet::default(),
         }
     }
 
@@ -75,8 +75,8 @@ impl ConfigWatcher {
     }
 
     /// Records the MD5 of a config that the client has fetched; `None` once it has sent that MD5 in a listen request.
-    pub fn set_received_version(&self, slot: Slot, md5: Option<Md5>) {
-        let mut received = self.lock_received_versions();
+    pub fn set_fetched_md5(&self, slot: Slot, md5: Option<Md5>) {
+        let mut received = self.lock_fetched_md5s();
         match md5 {
             Some(md5) => received.insert(slot, md5),
             None => received.remove(&slot),
@@ -85,7 +85,7 @@ impl ConfigWatcher {
 
     /// The MD5 of the config content that the client has, given the MD5 in its last listen request.
     pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
-        self.lock_received_versions()
+        self.lock_fetched_md5s()
             .get(&slot)
             .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
@@ -93,25 +93,25 @@ impl ConfigWatcher {
     /// Marks a watch as changed.
     pub fn mark_changed(&self, slot: Slot, since: Instant) {
         if !seeded::is_enabled(Bug::NeverNotified) {
-            self.marks.mark(slot, since);
+            self.marks.mark_dirty(slot, since);
         }
     }
 
     /// Marks all watches as changed.
     pub fn mark_all_changed(&self, since: Instant) {
-        self.marks.mark_all(since);
+        self.marks.mark_all_dirty(since);
     }
 
     /// Waits until a watched config changes, and returns and clears the set of changed configs.
     ///
     /// # Cancel safety
-    /// Same as [`DirtyMarks::wait_for_changes`].
-    pub async fn wait_for_changes(&self) -> MarkedItems<Slot> {
+    /// Same as [`DirtySet::wait_for_changes`].
+    pub async fn wait_for_changes(&self) -> DirtyItems<Slot> {
         self.marks.wait_for_changes().await
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_received_versions(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
+    fn lock_fetched_md5s(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
         self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

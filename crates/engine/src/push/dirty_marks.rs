@@ -9,14 +9,14 @@ use tokio::time::Instant;
 /// The watched items that have changed for one client. The push task adds items, and the client's task takes them.
 /// An item is stored only once, so the set is bounded by the client's watches, even if the client is slow.
 #[derive(Debug)]
-pub struct DirtyMarks<K> {
-    due: Mutex<Option<MarkedItems<K>>>,
+pub struct DirtySet<K> {
+    due: Mutex<Option<DirtyItems<K>>>,
     woken: Notify,
 }
 
 /// Watched configs or services that have changed, and that the client's task must read again.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct MarkedItems<K> {
+pub struct DirtyItems<K> {
     /// The items that are marked dirty.
     pub selection: ItemSelection<K>,
     /// Time of the oldest change.
@@ -32,20 +32,20 @@ pub enum ItemSelection<K> {
     Some(BTreeSet<K>),
 }
 
-impl<K> Default for DirtyMarks<K> {
-    fn default() -> DirtyMarks<K> {
-        DirtyMarks {
+impl<K> Default for DirtySet<K> {
+    fn default() -> DirtySet<K> {
+        DirtySet {
             due: Mutex::new(None),
             woken: Notify::new(),
         }
     }
 }
 
-impl<K: Ord> DirtyMarks<K> {
+impl<K: Ord> DirtySet<K> {
     /// Marks an item as dirty.
-    pub fn mark(&self, what: K, since: Instant) {
+    pub fn mark_dirty(&self, what: K, since: Instant) {
         let mut marks = self.lock();
-        let due = marks.get_or_insert_with(|| MarkedItems {
+        let due = marks.get_or_insert_with(|| DirtyItems {
             selection: ItemSelection::Some(BTreeSet::new()),
             since,
         });
@@ -58,10 +58,10 @@ impl<K: Ord> DirtyMarks<K> {
     }
 
     /// Marks all items as dirty.
-    pub fn mark_all(&self, since: Instant) {
+    pub fn mark_all_dirty(&self, since: Instant) {
         let mut marks = self.lock();
         let since = marks.as_ref().map_or(since, |due| due.since.min(since));
-        *marks = Some(MarkedItems {
+        *marks = Some(DirtyItems {
             selection: ItemSelection::All,
             since,
         });
@@ -73,7 +73,7 @@ impl<K: Ord> DirtyMarks<K> {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped: items are taken in the poll that returns them.
-    pub async fn wait_for_changes(&self) -> MarkedItems<K> {
+    pub async fn wait_for_changes(&self) -> DirtyItems<K> {
         loop {
             if let Some(due) = self.take() {
                 return due;
@@ -84,12 +84,12 @@ impl<K: Ord> DirtyMarks<K> {
     }
 
     /// Returns and clears the set of dirty items.
-    pub fn take(&self) -> Option<MarkedItems<K>> {
+    pub fn take(&self) -> Option<DirtyItems<K>> {
         self.lock().take()
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock(&self) -> MutexGuard<'_, Option<MarkedItems<K>>> {
+    fn lock(&self) -> MutexGuard<'_, Option<DirtyItems<K>>> {
         self.due.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -103,21 +103,21 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn repeated_changes_coalesce_and_keep_oldest_time() {
-        let marks = DirtyMarks::default();
+        let marks = DirtySet::default();
         let early = clock::now();
         let late = early + Duration::from_secs(1);
         for (slot, since) in [(2, late), (1, early), (2, late)] {
-            marks.mark(slot, since);
+            marks.mark_dirty(slot, since);
         }
         let due = marks.wait_for_changes().await;
         assert_eq!(due.selection, ItemSelection::Some([1, 2].into()));
         assert_eq!(due.since, early);
-        marks.mark(3, late);
-        marks.mark_all(late);
-        marks.mark(4, early);
+        marks.mark_dirty(3, late);
+        marks.mark_all_dirty(late);
+        marks.mark_dirty(4, early);
         assert_eq!(
             marks.wait_for_changes().await,
-            MarkedItems {
+            DirtyItems {
                 selection: ItemSelection::All,
                 since: early
             }
@@ -130,8 +130,8 @@ mod tests {
 
     #[tokio::test]
     async fn dirty_item_wakes_waiting_task() {
-        let marks = DirtyMarks::default();
-        let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark(0, clock::now()) });
+        let marks = DirtySet::default();
+        let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark_dirty(0, clock::now()) });
         assert_eq!(due.selection, ItemSelection::Some([0].into()));
     }
 }

@@ -140,11 +140,11 @@ impl<K: GroupedKey> FuzzyPush<K> {
     pub(super) async fn run(&self) {
         loop {
             self.changed.notified().await;
-            self.mark_changed();
+            self.dispatch_changes();
         }
     }
 
-    fn mark_changed(&self) {
+    fn dispatch_changes(&self) {
         let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
         if everything {
             let mut index = self.lock_index();

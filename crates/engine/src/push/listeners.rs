@@ -65,7 +65,7 @@ pub struct Slot(pub usize);
 /// version that the client has, or the clusters that it wants), and `T` the data of a watcher (such as its address and
 /// its wake-up handle).
 #[derive(Debug)]
-pub struct Listeners<K, S, T> {
+pub struct WatchIndex<K, S, T> {
     keys: Slab<WatchedKey<K>>,
     by_name: HashMap<K, usize>,
     watchers: Slab<Watcher<S, T>>,
@@ -109,7 +109,7 @@ struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
     /// Memory of this watcher's watches if no other client watched the same configs or services, see
-    /// [`Listeners::unshared_watch_bytes`].
+    /// [`WatchIndex::unshared_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -122,16 +122,16 @@ struct Watch<S> {
     seen: S,
 }
 
-impl<K, S, T> Default for Listeners<K, S, T> {
-    fn default() -> Listeners<K, S, T> {
-        Listeners::new(Arc::default())
+impl<K, S, T> Default for WatchIndex<K, S, T> {
+    fn default() -> WatchIndex<K, S, T> {
+        WatchIndex::new(Arc::default())
     }
 }
 
-impl<K, S, T> Listeners<K, S, T> {
+impl<K, S, T> WatchIndex<K, S, T> {
     /// Creates an empty index.
-    pub fn new(capacity: Arc<Capacity>) -> Listeners<K, S, T> {
-        Listeners {
+    pub fn new(capacity: Arc<Capacity>) -> WatchIndex<K, S, T> {
+        WatchIndex {
             keys: Slab::new(),
             by_name: HashMap::new(),
             watchers: Slab::new(),
@@ -141,7 +141,7 @@ impl<K, S, T> Listeners<K, S, T> {
     }
 }
 
-impl<K: WatchedName, S, T> Listeners<K, S, T> {
+impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
     /// Registers a watcher without watches.
     pub fn add_watcher(&mut self, owner: T) -> WatcherId {
         WatcherId(self.watchers.insert(Watcher {
@@ -185,7 +185,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
         self.capacity
-            .charge_watch_bytes(K::WATCH_KIND, Self::watch_charge_bytes(name, position));
+            .charge_watch_bytes(K::WATCH_KIND, Self::watch_memory_bytes(name, position));
         (slot, at_key.name.clone())
     }
 
@@ -211,7 +211,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         self.watches -= 1;
         self.capacity.release_watch_bytes(
             K::WATCH_KIND,
-            Self::watch_charge_bytes(&key.name, key.watches.len()),
+            Self::watch_memory_bytes(&key.name, key.watches.len()),
         );
         self.watchers[watcher.0].cost_bytes -= Self::unshared_watch_bytes(&key.name);
         if key.watches.is_empty() {
@@ -339,7 +339,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Memory charged for a watch whose config or service has this many other watches, in bytes.
-    fn watch_charge_bytes(name: &K, others: usize) -> usize {
+    fn watch_memory_bytes(name: &K, others: usize) -> usize {
         match others {
             0 => Self::unshared_watch_bytes(name),
             _ => WATCH_BYTES,
@@ -365,7 +365,7 @@ mod tests {
 
     #[test]
     fn watch_ids_start_at_zero_and_keys_share_memory() {
-        let mut listeners = Listeners::default();
+        let mut listeners = WatchIndex::default();
         let (a, b) = (listeners.add_watcher("a"), listeners.add_watcher("b"));
         let (slot, name) = listeners.watch(a, &config_key(1), ClientConfigVersion::Absent);
         let (other, shared) = listeners.watch(b, &config_key(1), ClientConfigVersion::Other);
@@ -423,7 +423,7 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 (random >> 33) % below
             };
-            let (mut listeners, mut model) = (Listeners::default(), ReferenceModel::default());
+            let (mut listeners, mut model) = (WatchIndex::default(), ReferenceModel::default());
             let mut alive: Vec<(WatcherId, u64)> = Vec::new();
             for step in 0..300 {
                 let chosen = (!alive.is_empty()).then(|| next(alive.len() as u64) as usize);
@@ -496,13 +496,13 @@ mod tests {
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name))
+                .map(|(name, _)| WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;
             let first = names
                 .into_iter()
-                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes);
+                .map(WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes);
             assert_eq!(
                 listeners.charged_bytes(),
                 first.sum::<usize>() + further,

@@ -13,11 +13,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
-use super::dirty_marks::DirtyMarks;
+use super::dirty_marks::DirtySet;
 use super::fuzzy::FuzzyPush;
-use super::listeners::{Listeners, Slot, WatcherId};
+use super::listeners::{WatchIndex, Slot, WatcherId};
 use super::pacing::{PushPacer, coalescing_window};
-use super::storm::StormDetector;
+use super::storm::SubscriptionStormDetector;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPushMetrics as Counters;
@@ -60,7 +60,7 @@ pub struct NamingWatcher {
     /// Identity of the client.
     pub client: NamingClientInfo,
     /// Pending service pushes and liveness checks for the client.
-    pub marks: DirtyMarks<WatcherTask>,
+    pub marks: DirtySet<WatcherTask>,
 }
 
 /// Tracks the services that this node's clients subscribe to, and wakes these clients on changes.
@@ -77,20 +77,20 @@ pub struct NamingPush {
 
 #[derive(Debug, Default)]
 struct ServiceSubscriptions {
-    listeners: Listeners<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
+    listeners: WatchIndex<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
     /// Clients by connection ID.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Changed services that have subscribers.
     pacing: PushPacer<ServiceKey>,
-    storm: StormDetector,
+    storm: SubscriptionStormDetector,
 }
 
 impl NamingPush {
     /// Creates the service notifier, without subscriptions. Subscriptions that exceed the capacity are
-    /// rejected ([`Listeners::has_capacity`]).
+    /// rejected ([`WatchIndex::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
         let push = NamingPush::default();
-        push.lock().listeners = Listeners::new(capacity);
+        push.lock().listeners = WatchIndex::new(capacity);
         Arc::new(push)
     }
 
@@ -108,7 +108,7 @@ impl NamingPush {
                 }
                 RegistryEvent::HiddenByTombstone(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
-                        watcher.marks.mark(WatcherTask::LivenessCheck, now);
+                        watcher.marks.mark_dirty(WatcherTask::LivenessCheck, now);
                     }
                 }
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
@@ -145,16 +145,16 @@ impl NamingPush {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
             }
-            self.mark_changed(&bytes_of).await;
+            self.dispatch_changes(&bytes_of).await;
         }
     }
 
-    async fn mark_changed(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
+    async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
         let due = self.lock().pacing.take_due(clock::now());
         let mut marked = 0;
         for (service, since) in due {
             let bytes = bytes_of(&service);
-            let subscribers = self.mark_subscribers(&service, since, &mut marked).await;
+            let subscribers = self.notify_subscribers(&service, since, &mut marked).await;
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
@@ -162,7 +162,7 @@ impl NamingPush {
 
     /// Flags a service as changed for all its subscribers and returns their number. They are visited as in the
     /// config push.
-    async fn mark_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
+    async fn notify_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {
             let step: Vec<_> = {
@@ -176,7 +176,7 @@ impl NamingPush {
             };
             subscribers += step.len();
             for watcher in step {
-                watcher.marks.mark(WatcherTask::Service(service.clone()), since);
+                watcher.marks.mark_dirty(WatcherTask::Service(service.clone()), since);
                 yield_periodically(marked).await;
             }
         }
@@ -190,17 +190,17 @@ impl NamingPush {
     }
 
     /// Registers a client without subscriptions.
-    pub fn register_client(self: &Arc<Self>, client: NamingClientInfo) -> NamingWatch {
+    pub fn register_client(self: &Arc<Self>, client: NamingClientInfo) -> ClientSubscriptions {
         let watcher = Arc::new(NamingWatcher {
             client,
-            marks: DirtyMarks::default(),
+            marks: DirtySet::default(),
         });
         let mut shared = self.lock();
         let id = shared.listeners.add_watcher(Arc::clone(&watcher));
         let name = Arc::clone(&watcher.client.id);
         shared.watchers.insert(name, Arc::clone(&watcher));
         drop(shared);
-        NamingWatch {
+        ClientSubscriptions {
             push: Arc::clone(self),
             id,
             watcher,
@@ -259,13 +259,13 @@ impl NamingPush {
 
 /// The subscriptions of a client. Dropping this removes them and the client.
 #[derive(Debug)]
-pub struct NamingWatch {
+pub struct ClientSubscriptions {
     push: Arc<NamingPush>,
     id: WatcherId,
     watcher: Arc<NamingWatcher>,
 }
 
-impl NamingWatch {
+impl ClientSubscriptions {
     /// The client and its pending work.
     pub fn watcher(&self) -> &Arc<NamingWatcher> {
         &self.watcher
@@ -310,7 +310,7 @@ impl NamingWatch {
     }
 }
 
-impl Drop for NamingWatch {
+impl Drop for ClientSubscriptions {
     /// Normally all subscriptions were removed earlier. Any that remain are removed here in a single lock acquisition.
     fn drop(&mut self) {
         let mut shared = self.push.lock();

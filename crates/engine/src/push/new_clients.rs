@@ -26,13 +26,13 @@ const LOOKBACK_WINDOW: Duration = Duration::from_secs(60);
 
 /// The most recently changed configs, in order. Does not read the clock.
 #[derive(Debug, Default)]
-pub(super) struct RecentChanges {
+pub(super) struct RecentConfigChanges {
     changes: VecDeque<(Instant, ConfigKey)>,
     /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
     total_recorded: u64,
 }
 
-impl RecentChanges {
+impl RecentConfigChanges {
     pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
         if self.changes.len() >= CHANGES_MAX {
             self.changes.pop_front();
@@ -63,25 +63,25 @@ impl RecentChanges {
 
 /// A client that has not registered its listeners yet.
 #[derive(Debug)]
-pub struct NewClient {
+pub struct ClientWithoutListeners {
     push: Arc<ConfigPush>,
     namespace: NamespaceId,
     /// Sequence number of the last config change that was processed for this client.
     processed_sequence: u64,
-    /// The first call of [`NewClient::wait_for_changes`] ignores changes before this time.
+    /// The first call of [`ClientWithoutListeners::wait_for_changes`] ignores changes before this time.
     since: Option<Instant>,
     /// Receives the sequence number of the latest config change on this node.
     last_change: watch::Receiver<u64>,
 }
 
-impl NewClient {
+impl ClientWithoutListeners {
     pub(super) fn new(
         push: Arc<ConfigPush>,
         namespace: NamespaceId,
         last_change: watch::Receiver<u64>,
         now: Instant,
-    ) -> NewClient {
-        NewClient {
+    ) -> ClientWithoutListeners {
+        ClientWithoutListeners {
             push,
             namespace,
             processed_sequence: 0,
@@ -138,7 +138,7 @@ mod tests {
         ConfigKey::new(&NamespaceId::new(namespace), "g", name)
     }
 
-    fn change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
+    fn emit_config_change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
         push.on_change(vec![Event::ConfigChanged {
             key: config_key(namespace, name),
             index: Index(1),
@@ -147,7 +147,7 @@ mod tests {
         }]);
     }
 
-    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
+    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut ClientWithoutListeners) -> Option<Vec<String>> {
         let changes = tokio::select! {
             changes = tokio::time::timeout(Duration::from_secs(1), newcomer.wait_for_changes()) => changes.ok()?,
             () = Arc::clone(push).run() => unreachable!("the pusher does not end"),
@@ -155,33 +155,33 @@ mod tests {
         Some(changes.iter().map(|key| key.data_id().to_owned()).collect())
     }
 
-    fn names(names: &[&str]) -> Option<Vec<String>> {
+    fn expected_data_ids(names: &[&str]) -> Option<Vec<String>> {
         Some(names.iter().map(|name| (*name).to_owned()).collect())
     }
 
     #[tokio::test(start_paused = true)]
     async fn new_client_is_notified_of_recent_changes_in_its_namespace() {
         let push = ConfigPush::new(Arc::default());
-        change(&push, "dev", "old");
+        emit_config_change(&push, "dev", "old");
         tokio::time::advance(LOOKBACK_WINDOW / 2).await;
-        change(&push, "dev", "lately");
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "dev", "lately");
+        emit_config_change(&push, "other", "foreign");
         tokio::time::advance(LOOKBACK_WINDOW / 2 + Duration::from_secs(1)).await;
         let mut newcomer = push.register_new_client("dev");
         assert_eq!(
             wait_for_notification(&push, &mut newcomer).await,
-            names(&["lately"])
+            expected_data_ids(&["lately"])
         );
         assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
         for name in ["b", "a", "b"] {
-            change(&push, "dev", name);
+            emit_config_change(&push, "dev", name);
         }
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "other", "foreign");
         assert_eq!(
             wait_for_notification(&push, &mut newcomer).await,
-            names(&["a", "b"])
+            expected_data_ids(&["a", "b"])
         );
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "other", "foreign");
         assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
     }
 
@@ -189,7 +189,7 @@ mod tests {
     async fn changes_without_listeners_wake_no_client_and_use_bounded_memory() {
         let push = ConfigPush::new(Arc::default());
         for number in 0..2 * CHANGES_MAX {
-            change(&push, "dev", &format!("{number:05}"));
+            emit_config_change(&push, "dev", &format!("{number:05}"));
         }
         let mut newcomer = push.register_new_client("dev");
         let notified = wait_for_notification(&push, &mut newcomer)

@@ -126,7 +126,7 @@ impl<K> Outbox<K> {
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// Queues a push for a config or service.
-    pub fn mark_pending(&mut self, subject: K, since: Instant) {
+    pub fn enqueue(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
                 self.ready.push_back(entry.key().clone());
@@ -170,7 +170,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// Queues a push that must not be sent before `until`. Does nothing if a push for the key is already
     /// pending.
-    pub fn mark_pending_after_delay(&mut self, subject: K, since: Instant, until: Instant) {
+    pub fn enqueue_delayed(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
                 self.awaiting_retry.insert((until, entry.key().clone()));
@@ -182,7 +182,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
             }
             MapEntry::Occupied(entry) => {
                 let subject = entry.key().clone();
-                self.mark_pending(subject, since);
+                self.enqueue(subject, since);
             }
         }
     }
@@ -290,12 +290,12 @@ mod tests {
     async fn one_push_per_key_is_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
-        outbox.mark_pending(1, now);
-        outbox.mark_pending(1, later);
-        outbox.mark_pending(2, now);
+        outbox.enqueue(1, now);
+        outbox.enqueue(1, later);
+        outbox.enqueue(2, now);
         assert_eq!(drain(&mut outbox), [1, 2]);
-        outbox.mark_pending(1, later);
-        outbox.mark_pending(1, later + Duration::from_secs(1));
+        outbox.enqueue(1, later);
+        outbox.enqueue(1, later + Duration::from_secs(1));
         assert_eq!(outbox.take_next_push(), None, "one is on its way");
         outbox.on_ack(&1);
         assert_eq!(outbox.take_next_push(), Some((1, later)));
@@ -308,13 +308,13 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn retries_back_off_and_stop() {
         let (mut outbox, mut now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
             assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.next_deadline(), Some(now + rest));
-            outbox.mark_pending(1, now);
+            outbox.enqueue(1, now);
             outbox.release_due_retries(now + rest - Duration::from_millis(1));
             assert_eq!(outbox.take_next_push(), None);
             now += rest;
@@ -332,7 +332,7 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn fixed_interval_retries_never_stop() {
         let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
             assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
@@ -346,15 +346,15 @@ mod tests {
     async fn deferred_push_does_not_block_other_pushes() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
-        outbox.mark_pending_after_delay(1, now, later);
-        outbox.mark_pending_after_delay(1, now, later + Duration::from_secs(1));
-        outbox.mark_pending(1, now);
-        outbox.mark_pending(2, now);
+        outbox.enqueue_delayed(1, now, later);
+        outbox.enqueue_delayed(1, now, later + Duration::from_secs(1));
+        outbox.enqueue(1, now);
+        outbox.enqueue(2, now);
         assert_eq!(drain(&mut outbox), [2]);
         assert_eq!(outbox.next_deadline(), Some(later));
         outbox.release_due_retries(later);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending_after_delay(1, later, later + Duration::from_secs(1));
+        outbox.enqueue_delayed(1, later, later + Duration::from_secs(1));
         outbox.on_ack(&1);
         assert_eq!(
             drain(&mut outbox),
@@ -366,14 +366,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn ack_resets_failure_count() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for _ in 0..3 {
             assert_eq!(drain(&mut outbox), [1]);
             outbox.on_failure(&1, now);
             outbox.release_due_retries(now + Duration::from_secs(60));
         }
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         outbox.on_ack(&1);
         assert_eq!(drain(&mut outbox), [1]);
         outbox.on_failure(&1, now);
@@ -384,7 +384,7 @@ mod tests {
     async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let all = OUTSTANDING_MAX as u32 + 10;
-        (0..all).for_each(|subject| outbox.mark_pending(subject, now));
+        (0..all).for_each(|subject| outbox.enqueue(subject, now));
         assert_eq!(drain(&mut outbox).len(), OUTSTANDING_MAX);
         outbox.on_ack(&5);
         outbox.on_failure(&6, now);
@@ -394,16 +394,16 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn cancelled_push_is_not_retried_and_can_be_queued_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         outbox.cancel_sent_push(&1);
         outbox.cancel_sent_push(&1);
         assert_eq!(
             (drain(&mut outbox), outbox.is_empty(), outbox.outstanding),
             (vec![], true, 0)
         );
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         assert_eq!(drain(&mut outbox), [1]);
     }
 }

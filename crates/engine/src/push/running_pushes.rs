@@ -8,19 +8,19 @@ use std::task::Poll;
 ///
 /// All of them are polled together. There is rarely more than one, and never more than `outbox::OUTSTANDING_MAX`. A
 /// separate task for each would cost more than the push itself.
-pub struct RunningPushes<K>(Vec<(K, PushFuture)>);
+pub struct InFlightPushes<K>(Vec<(K, PushFuture)>);
 
 /// Completes with true if the client has acknowledged the push.
 type PushFuture = Pin<Box<dyn Future<Output = bool> + Send>>;
 
-impl<K> Default for RunningPushes<K> {
-    fn default() -> RunningPushes<K> {
-        RunningPushes(Vec::new())
+impl<K> Default for InFlightPushes<K> {
+    fn default() -> InFlightPushes<K> {
+        InFlightPushes(Vec::new())
     }
 }
 
-impl<K: Unpin> RunningPushes<K> {
-    /// Adds a push. It starts with the next call of [`RunningPushes::next_completed`].
+impl<K: Unpin> InFlightPushes<K> {
+    /// Adds a push. It starts with the next call of [`InFlightPushes::next_completed`].
     pub fn add(&mut self, subject: K, push: impl Future<Output = bool> + Send + 'static) {
         self.0.push((subject, Box::pin(push)));
     }
@@ -61,7 +61,7 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn each_push_completes_independently_and_once() {
-        let mut pushes = RunningPushes::default();
+        let mut pushes = InFlightPushes::default();
         pushes.add(1, pending());
         pushes.add(2, ready(true));
         pushes.add(3, async {

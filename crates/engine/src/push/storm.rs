@@ -17,24 +17,24 @@ pub const STORM_DELAY_MAX: Duration = Duration::from_millis(150);
 
 /// A leaky bucket of new subscriptions. Does not read the clock.
 #[derive(Debug, Default)]
-pub(super) struct StormDetector {
+pub(super) struct SubscriptionStormDetector {
     /// When the leaky bucket will be empty, if no more subscriptions arrive.
     empty_at: Option<Instant>,
 }
 
-impl StormDetector {
+impl SubscriptionStormDetector {
     pub(super) fn record_subscription(&mut self, now: Instant) {
-        let level = self.level(now) + DRAIN_INTERVAL;
+        let level = self.bucket_level(now) + DRAIN_INTERVAL;
         self.empty_at = Some(now + level.min(STORM_THRESHOLD + STORM_DELAY_MAX));
     }
 
     /// When the subscription storm ends, if no more subscriptions arrive; `None` if there is no storm.
     pub(super) fn storm_end(&self, now: Instant) -> Option<Instant> {
-        let level = self.level(now);
+        let level = self.bucket_level(now);
         (level > STORM_THRESHOLD).then(|| now + (level - STORM_THRESHOLD))
     }
 
-    fn level(&self, now: Instant) -> Duration {
+    fn bucket_level(&self, now: Instant) -> Duration {
         self.empty_at
             .map_or(Duration::ZERO, |empty_at| empty_at.saturating_duration_since(now))
     }
@@ -47,7 +47,7 @@ mod tests {
 
     #[test]
     fn burst_followed_by_steady_rate_is_not_subscription_storm() {
-        let (mut detector, start) = (StormDetector::default(), clock::now());
+        let (mut detector, start) = (SubscriptionStormDetector::default(), clock::now());
         for elapsed_ms in std::iter::repeat_n(0, 1_000).chain(1..10_000) {
             let now = start + Duration::from_millis(elapsed_ms);
             detector.record_subscription(now);
@@ -57,7 +57,7 @@ mod tests {
 
     #[test]
     fn storm_of_any_size_ends_soon_after_its_last_subscription() {
-        let (mut detector, now) = (StormDetector::default(), clock::now());
+        let (mut detector, now) = (SubscriptionStormDetector::default(), clock::now());
         for _ in 0..100_000 {
             detector.record_subscription(now);
         }

@@ -115,7 +115,7 @@ impl UdpPush {
     }
 
     /// Addresses of all subscribers.
-    pub fn targets(&self, now: Instant) -> BTreeSet<SocketAddr> {
+    pub fn subscriber_addresses(&self, now: Instant) -> BTreeSet<SocketAddr> {
         let subscribers = self.lock();
         let all = subscribers.services.values().flatten();
         let living = all.filter(|(_, one)| one.expires > now);
@@ -167,9 +167,9 @@ impl UdpPush {
     }
 
     /// Removes expired subscriptions. Scans all of them.
-    pub fn sweep(&self, now: Instant) {
+    pub fn remove_expired(&self, now: Instant) {
         let mut subscribers = self.lock();
-        subscribers.sweep(now);
+        subscribers.remove_expired(now);
         self.count.store(subscribers.count, Ordering::Release);
     }
 
@@ -321,7 +321,7 @@ impl Subscribers {
         Some(now.saturating_duration_since(in_flight.since))
     }
 
-    fn sweep(&mut self, now: Instant) {
+    fn remove_expired(&mut self, now: Instant) {
         let gone: Vec<UdpNotification> = self
             .services
             .iter()
@@ -383,7 +383,7 @@ mod tests {
     use super::*;
     use crate::clock;
     use domain::model::NamespaceId;
-    use domain::naming::Stamp;
+    use domain::naming::Timestamp;
 
     fn service_key(name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", name)
@@ -396,10 +396,10 @@ mod tests {
         }
     }
 
-    fn change(push: &UdpPush, name: &str) {
+    fn emit_service_change(push: &UdpPush, name: &str) {
         push.on_events(&[RegistryEvent::Changed {
             service: service_key(name),
-            stamp: Stamp(1),
+            stamp: Timestamp(1),
         }]);
     }
 
@@ -416,11 +416,11 @@ mod tests {
     async fn first_change_is_sent_immediately_and_later_ones_are_coalesced() {
         let push = UdpPush::default();
         let start = clock::now();
-        change(&push, "s");
+        emit_service_change(&push, "s");
         subscribe(&push, start, "s", 1);
         subscribe(&push, start, "other", 2);
         assert_eq!(push.take_due(start, 10), (vec![], 0), "nothing has changed since");
-        change(&push, "s");
+        emit_service_change(&push, "s");
         let (due, _) = push.take_due(start, 10);
         assert_eq!(due, [(service_key("s"), udp_target(1))]);
         push.record_sent(start, &due[0], 7);
@@ -431,7 +431,7 @@ mod tests {
         assert_eq!(took, Some(Duration::from_millis(10)));
         assert_eq!(push.next_deadline(), None);
         for _ in 0..3 {
-            change(&push, "s");
+            emit_service_change(&push, "s");
             assert_eq!(push.take_due(soon, 10).0, []);
         }
         assert_eq!(push.next_deadline(), Some(start + MIN_PUSH_INTERVAL));
@@ -443,7 +443,7 @@ mod tests {
         let push = UdpPush::default();
         let start = clock::now();
         subscribe(&push, start, "s", 1);
-        change(&push, "s");
+        emit_service_change(&push, "s");
         let (due, _) = push.take_due(start, 10);
         push.record_sent(start, &due[0], 1);
         let second = start + ACK_TIMEOUT;
@@ -459,7 +459,7 @@ mod tests {
         let (none, given_up) = push.take_due(second + ACK_TIMEOUT, 10);
         assert_eq!((none, given_up), (vec![], 1));
         assert_eq!(push.next_deadline(), None);
-        change(&push, "s");
+        emit_service_change(&push, "s");
         assert_eq!(
             push.take_due(second + ACK_TIMEOUT, 10).0.len(),
             1,
@@ -479,9 +479,9 @@ mod tests {
         let end = start + SUBSCRIPTION_TTL;
         let living = push.service_subscribers(end, &service_key("s"));
         assert_eq!(living, [(udp_target(2), UdpClientInfo::default())]);
-        change(&push, "s");
+        emit_service_change(&push, "s");
         assert_eq!(push.take_due(end, 10).0, [(service_key("s"), udp_target(2))]);
-        push.sweep(later + SUBSCRIPTION_TTL);
+        push.remove_expired(later + SUBSCRIPTION_TTL);
         assert_eq!(push.subscription_count(), 0);
         let subscribers = push.lock();
         assert!(subscribers.services.is_empty() && subscribers.by_address.is_empty());
@@ -507,7 +507,7 @@ mod tests {
             clusters: "".into(),
         };
         assert!(push.subscribe(now, &service_key("s"), other, UdpClientInfo::default()));
-        change(&push, "s");
+        emit_service_change(&push, "s");
         assert_eq!(push.take_due(now, 64).0.len(), 64, "as many as asked for");
     }
 }

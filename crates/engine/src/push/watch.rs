@@ -11,7 +11,7 @@ use domain::model::ConfigKey;
 /// A registered client: a long poll with all its configs, or a connection that adds and removes watches over time.
 /// Dropping this removes the client, for example when it closes its connection.
 #[derive(Debug)]
-pub struct Watch {
+pub struct ClientConfigWatches {
     push: Arc<ConfigPush>,
     id: WatcherId,
     watcher: Arc<ConfigWatcher>,
@@ -19,9 +19,9 @@ pub struct Watch {
     slots_end: usize,
 }
 
-impl Watch {
-    pub(super) fn new(push: Arc<ConfigPush>, id: WatcherId, watcher: Arc<ConfigWatcher>) -> Watch {
-        Watch {
+impl ClientConfigWatches {
+    pub(super) fn new(push: Arc<ConfigPush>, id: WatcherId, watcher: Arc<ConfigWatcher>) -> ClientConfigWatches {
+        ClientConfigWatches {
             push,
             id,
             watcher,
@@ -88,7 +88,7 @@ impl Watch {
     }
 }
 
-impl Drop for Watch {
+impl Drop for ClientConfigWatches {
     fn drop(&mut self) {
         let mut slot = 0;
         while slot < self.slots_end {

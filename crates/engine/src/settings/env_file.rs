@@ -164,7 +164,7 @@ fn parse_line(line: &[u8]) -> Result<Option<Assignment>, String> {
 fn parse_value(text: &str) -> Result<String, String> {
     if let Some(quoted) = parse_quoted(text) {
         let (value, rest) = quoted?;
-        return expect_only_comment(rest).map(|()| value);
+        return expect_end_or_comment(rest).map(|()| value);
     }
     let end = text
         .match_indices('#')
@@ -219,7 +219,7 @@ fn parse_double_quoted(text: &str) -> Result<(String, &str), String> {
     Err("the closing \" is missing".to_owned())
 }
 
-fn expect_only_comment(rest: &str) -> Result<(), String> {
+fn expect_end_or_comment(rest: &str) -> Result<(), String> {
     let rest = rest.trim_start();
     if rest.is_empty() || rest.starts_with('#') {
         Ok(())

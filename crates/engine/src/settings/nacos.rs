@@ -42,7 +42,7 @@ pub(super) struct NacosVariableReport {
 
 impl NacosVariableReport {
     /// Why a node with these variables must not bootstrap a cluster. `None` if it may.
-    pub(super) fn bootstrap_blocker(&self) -> Option<String> {
+    pub(super) fn bootstrap_refusal_reason(&self) -> Option<String> {
         if self.refusals.is_empty() {
             return None;
         }
@@ -360,7 +360,7 @@ mod tests {
             );
             assert!(
                 found
-                    .bootstrap_blocker()
+                    .bootstrap_refusal_reason()
                     .expect("a reason")
                     .ends_with(&format!("remove {name}=true instead"))
             );

@@ -22,7 +22,7 @@ pub(super) struct ExistingData {
 
 impl ExistingData {
     /// Inspects the configured data directory. `holds_data` returns whether a node has used a directory.
-    pub(super) fn find(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> ExistingData {
+    pub(super) fn detect(sources: &Sources, holds_data: impl Fn(&Path) -> bool) -> ExistingData {
         let mut names = ["RNACOS_DATA_DIR", "RNACOS_CONFIG_DB_DIR"].into_iter();
         let Some((name, dir)) = names.find_map(|name| Some((name, sources.value(name)?))) else {
             return ExistingData {

@@ -40,7 +40,7 @@ impl Settings {
         let operation = read_operational_settings(sources, memory_bytes);
         let nacos = nacos::check_nacos_variables(|name| sources.value(name));
         let cluster = Cluster {
-            founding_refusal: nacos.bootstrap_blocker(),
+            founding_refusal: nacos.bootstrap_refusal_reason(),
             ..cluster
         };
         let stored = sources.existing_data().warnings.iter().cloned();

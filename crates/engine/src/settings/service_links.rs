@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 const SERVICE_HOST_SUFFIX: &str = "_SERVICE_HOST";
 
 /// Removes the service link variables. Returns a warning for each that has the name of a setting.
-pub(super) fn remove(environment: &mut BTreeMap<String, String>) -> Vec<String> {
+pub(super) fn remove_service_link_variables(environment: &mut BTreeMap<String, String>) -> Vec<String> {
     let services: Vec<String> = environment
         .keys()
         .filter_map(|name| name.strip_suffix(SERVICE_HOST_SUFFIX))
@@ -69,7 +69,7 @@ mod tests {
             ("RNACOS_HTTP_WORKERS", "3"),
             ("RNACOS_GRPC_PORT", "9849"),
         ]);
-        let remarks = remove(&mut all);
+        let remarks = remove_service_link_variables(&mut all);
         let stays = environment(&[("RNACOS_HTTP_WORKERS", "3"), ("RNACOS_GRPC_PORT", "9849")]);
         assert_eq!(all, stays);
         assert_eq!(remarks.len(), 1);
@@ -83,10 +83,10 @@ mod tests {
             ("RNACOS_HTTP_SERVICE_PORT", "8848"),
             ("RNACOS_HTTP_PORT", "8850"),
         ]);
-        assert!(remove(&mut all).is_empty());
+        assert!(remove_service_link_variables(&mut all).is_empty());
         assert_eq!(all, environment(&[("RNACOS_HTTP_PORT", "8850")]));
         let mut wrong = environment(&[("RNACOS_HTTP_PORT", "tcp://10.96.0.17:8848")]);
-        assert!(remove(&mut wrong).is_empty());
+        assert!(remove_service_link_variables(&mut wrong).is_empty());
         assert_eq!(
             wrong.len(),
             1,

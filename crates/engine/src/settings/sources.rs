@@ -113,7 +113,7 @@ impl Sources {
             values.retain(|_, value| !without_quotes(value).trim().is_empty());
             values
         });
-        let links = service_links::remove(&mut environment);
+        let links = service_links::remove_service_link_variables(&mut environment);
         let path = PathBuf::from(DEFAULT_FILE);
         Sources {
             flags,
@@ -159,7 +159,7 @@ impl Sources {
     /// Looks for data of an earlier version, which may affect how the settings are interpreted (`ExistingData`). `holds_data`
     /// returns whether a node has used a directory.
     pub fn detect_existing_data(&mut self, holds_data: impl Fn(&Path) -> bool) {
-        self.stored = ExistingData::find(self, holds_data);
+        self.stored = ExistingData::detect(self, holds_data);
     }
 
     /// Existing data of an earlier server version, which affects how quoted values are interpreted.

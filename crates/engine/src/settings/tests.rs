@@ -6,14 +6,14 @@ use std::path::Path;
 
 use super::*;
 
-fn variables(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+fn variable_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
         .collect()
 }
 
-fn no_file(_: &Path) -> io::Result<Vec<u8>> {
+fn read_missing_file(_: &Path) -> io::Result<Vec<u8>> {
     Err(io::ErrorKind::NotFound.into())
 }
 
@@ -32,9 +32,9 @@ fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Resu
             None => panic!("there is no flag {flag}"),
         }
     }
-    read(flags, variables(pairs), named, |path| {
+    read(flags, variable_map(pairs), named, |path| {
         if file.is_empty() || path != Path::new("env01") {
-            no_file(path)
+            read_missing_file(path)
         } else {
             Ok(file.as_bytes().to_vec())
         }

@@ -111,7 +111,7 @@ fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<Clien
         .with_protocol_versions(VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyServerCertificate(provider)));
+        .with_custom_certificate_verifier(Arc::new(AcceptAnyServerCertificate(provider)));
     let mut config = match own {
         None => config.with_no_client_auth(),
         Some(pair) => {
@@ -126,9 +126,9 @@ fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<Clien
 
 /// Accepts any certificate whose owner has the key.
 #[derive(Debug)]
-struct AnyServerCertificate(Arc<CryptoProvider>);
+struct AcceptAnyServerCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for AnyServerCertificate {
+impl ServerCertVerifier for AcceptAnyServerCertificate {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -172,16 +172,16 @@ impl ServerCertVerifier for AnyServerCertificate {
 
 /// Requests a certificate in the same way as for clients, but accepts any, or none.
 #[derive(Debug)]
-pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
+pub(super) struct AcceptAnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
-impl AnyClientCertificate {
+impl AcceptAnyClientCertificate {
     /// Creates the verifier. `clients` is the verifier for client certificates.
-    pub(super) fn from_client_verifier(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
-        AnyClientCertificate(clients)
+    pub(super) fn from_client_verifier(clients: Arc<dyn ClientCertVerifier>) -> AcceptAnyClientCertificate {
+        AcceptAnyClientCertificate(clients)
     }
 }
 
-impl ClientCertVerifier for AnyClientCertificate {
+impl ClientCertVerifier for AcceptAnyClientCertificate {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

@@ -13,7 +13,7 @@ use arc_swap::ArcSwap;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
 
-use crate::platform::{FileStamp, HangupSignal};
+use crate::platform::{FileTimestamp, HangupSignal};
 
 /// Interval at which the files are checked for changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -34,7 +34,7 @@ pub struct Reloadable<T> {
     read: Box<LoadValueFn<T>>,
     current: ArcSwap<T>,
     /// Metadata of the files from before they were first read, for detecting changes.
-    stamps: Vec<Option<FileStamp>>,
+    stamps: Vec<Option<FileTimestamp>>,
     /// The error in the current files, if they are invalid.
     failure: Mutex<Option<String>>,
 }
@@ -60,7 +60,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
         earlier: impl FnOnce(&E) -> Option<T>,
     ) -> Result<Reloadable<T>, E> {
-        let stamps = files.iter().map(|file| FileStamp::from_path(file)).collect();
+        let stamps = files.iter().map(|file| FileTimestamp::from_path(file)).collect();
         let (first, failure) = match read() {
             Ok(first) => (first, None),
             Err(error) => match earlier(&error) {
@@ -165,8 +165,8 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         reloaded.unwrap_or_else(|_| Err("the reload panicked".to_owned()))
     }
 
-    async fn read_file_metadata(self: Arc<Reloadable<T>>) -> Vec<Option<FileStamp>> {
-        let stamps = move || self.files.iter().map(|file| FileStamp::from_path(file)).collect();
+    async fn read_file_metadata(self: Arc<Reloadable<T>>) -> Vec<Option<FileTimestamp>> {
+        let stamps = move || self.files.iter().map(|file| FileTimestamp::from_path(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }
@@ -227,7 +227,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let [file, other] = ["one", "other"].map(|name| dir.path().join(name));
         std::fs::write(&file, "1").expect("a file");
-        let before = FileStamp::from_path(&file);
+        let before = FileTimestamp::from_path(&file);
         let modified = std::fs::metadata(&file)
             .and_then(|about| about.modified())
             .expect("a time");
@@ -235,7 +235,7 @@ mod tests {
         let replaced = std::fs::File::options().write(true).open(&other).expect("a file");
         replaced.set_modified(modified).expect("the same time");
         std::fs::rename(&other, &file).expect("the file is replaced");
-        assert_ne!(before, FileStamp::from_path(&file));
+        assert_ne!(before, FileTimestamp::from_path(&file));
     }
 
     #[tokio::test(start_paused = true)]

@@ -30,7 +30,7 @@ pub(super) fn store(copy: &Path, contents: &[NamedFileContent]) {
     if std::fs::read(copy).is_ok_and(|present| present == encoded) {
         return;
     }
-    if let Err(error) = replace(copy, &encoded) {
+    if let Err(error) = write_atomically(copy, &encoded) {
         warn!(
             "failed to save a fallback copy of the TLS files to {} ({error}): this server will fail to start if a \
              renewed certificate is invalid",
@@ -58,7 +58,7 @@ pub(super) fn delete(copy: &Path) {
     }
 }
 
-fn replace(copy: &Path, bytes: &[u8]) -> io::Result<()> {
+fn write_atomically(copy: &Path, bytes: &[u8]) -> io::Result<()> {
     crate::atomic_file::replace(copy, storage::platform::private_file_options(), |file| {
         file.write_all(bytes)?;
         file.sync_all()

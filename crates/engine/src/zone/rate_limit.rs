@@ -34,7 +34,7 @@ pub struct AddressRateLimits {
 impl AddressRateLimits {
     /// Returns whether an overloaded node answers this query, and if so counts it against the client's rate limit.
     pub fn admit_query_under_overload(&mut self, now_ms: u64, requester: IpAddr) -> bool {
-        self.queries.take(QUERY_RATE, now_ms, requester, 1)
+        self.queries.try_take_tokens(QUERY_RATE, now_ms, requester, 1)
     }
 
     /// Returns whether a response may be sent, and if so counts its size against the client's rate limit.
@@ -49,7 +49,7 @@ impl AddressRateLimits {
         excess == 0
             || self
                 .bytes
-                .take(RESPONSE_BYTES_RATE, now_ms, requester, excess as u64)
+                .try_take_tokens(RESPONSE_BYTES_RATE, now_ms, requester, excess as u64)
     }
 }
 
@@ -78,7 +78,7 @@ impl Default for TokenBuckets {
 }
 
 impl TokenBuckets {
-    fn take(&mut self, rate: Rate, now_ms: u64, requester: IpAddr, tokens: u64) -> bool {
+    fn try_take_tokens(&mut self, rate: Rate, now_ms: u64, requester: IpAddr, tokens: u64) -> bool {
         // A single machine may receive traffic for an entire /64 network.
         let requester = match requester.to_canonical() {
             IpAddr::V6(address) => IpAddr::V6(Ipv6Addr::from_bits(address.to_bits() >> 64 << 64)),

@@ -19,7 +19,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::*;
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Instance, Origin, Owner, Registry, StampClock};
+use domain::naming::{Instance, Origin, Owner, Registry, TimestampClock};
 
 const CLIENT_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
@@ -34,7 +34,7 @@ struct TestZone {
 impl TestZone {
     /// A zone with the service `s`, which has these instances.
     fn with_instances(hosts: impl IntoIterator<Item = (String, u16)>) -> TestZone {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         registry.enable_dns_names(&Namespaces::All);
         let service = ServiceKey::from_client(&NamespaceId::default(), "", "s");
         for (host, port) in hosts {

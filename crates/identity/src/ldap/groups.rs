@@ -17,7 +17,7 @@ use super::connection::{
     describe_result,
 };
 use super::dn::{Dn, domain_components};
-use crate::SetUpError;
+use crate::SetupError;
 use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
@@ -57,9 +57,9 @@ struct Group {
 }
 
 impl ConfiguredGroups {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<ConfiguredGroups, SetUpError> {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<ConfiguredGroups, SetupError> {
         let parsed =
-            |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
+            |text: &str| Dn::parse(text).ok_or_else(|| SetupError(format!("{text} is not a valid DN")));
         let base = settings.group_base.as_deref();
         let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
         let named = settings.roles.groups().map(|(role, name)| {
@@ -76,7 +76,7 @@ impl ConfiguredGroups {
             Ok((name.into(), Group { dn, text, is_outside }))
         });
         Ok(ConfiguredGroups {
-            by_name: named.collect::<Result<_, SetUpError>>()?,
+            by_name: named.collect::<Result<_, SetupError>>()?,
             base: settings.group_base.clone(),
             filter: settings.group_filter.clone(),
             is_base_checked: AtomicBool::new(false),
@@ -100,7 +100,7 @@ impl ConfiguredGroups {
                     .await?
             }
             None if !is_active_directory => self.walk_nested_groups(connection, entry, None).await?,
-            None if exposes_member_of(entry) => self.query_active_directory_groups(connection, entry).await?,
+            None if has_member_of_attribute(entry) => self.query_active_directory_groups(connection, entry).await?,
             // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_components(&entry.0.dn);
@@ -199,7 +199,7 @@ impl ConfiguredGroups {
                     groups.push(group.text.clone());
                 }
             }
-            groups.extend(search_entry_names(connection, base, &any).await?);
+            groups.extend(search_distinguished_names(connection, base, &any).await?);
         }
         Ok(groups)
     }
@@ -221,7 +221,7 @@ impl ConfiguredGroups {
 
 /// True if the entry has a `memberOf` attribute. Above 1,500 values, Active Directory names it like
 /// `memberOf;range=0-1499`.
-fn exposes_member_of(entry: &Entry) -> bool {
+fn has_member_of_attribute(entry: &Entry) -> bool {
     let is_member_of = |name: &str| {
         name.split(';')
             .next()
@@ -235,7 +235,7 @@ fn exposes_member_of(entry: &Entry) -> bool {
 }
 
 /// The DNs of all matching entries, however many there are.
-async fn search_entry_names(
+async fn search_distinguished_names(
     connection: &mut Connection,
     base: &str,
     filter: &str,

@@ -20,7 +20,7 @@ use super::connection::{
     describe_error, describe_result,
 };
 use super::groups::{ConfiguredGroups, MEMBER_OF};
-use crate::SetUpError;
+use crate::SetupError;
 use client::http::{Tls, TlsFiles, first_success};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
 use engine::clock;
@@ -87,7 +87,7 @@ struct LoginQuery {
 }
 
 impl LdapClient {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetUpError> {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetupError> {
         let uses_tls = settings.starttls || settings.urls.iter().any(|url| url.is_tls);
         let files = TlsFiles {
             ca_file: settings.authorities.clone(),
@@ -96,7 +96,7 @@ impl LdapClient {
         let tls = uses_tls.then(|| Tls::new(&files)).transpose();
         let filters = match &settings.login {
             LdapLogin::Search { filter, password, .. } => {
-                password.read().map_err(|error| SetUpError(error.to_string()))?;
+                password.read().map_err(|error| SetupError(error.to_string()))?;
                 [Some(filter), settings.group_filter.as_ref()]
             }
             LdapLogin::Direct { filter, .. } => [filter.as_ref(), settings.group_filter.as_ref()],
@@ -104,10 +104,10 @@ impl LdapClient {
         for filter in filters.into_iter().flatten() {
             let example = filter.replace("%s", "x");
             parse_filter(&example)
-                .map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
+                .map_err(|()| SetupError(format!("{filter} is not a valid LDAP filter")))?;
         }
         Ok(LdapClient {
-            tls: tls.map_err(|error| SetUpError(error.to_string()))?,
+            tls: tls.map_err(|error| SetupError(error.to_string()))?,
             groups: ConfiguredGroups::new(settings)?,
             settings: settings.clone(),
             permits: Arc::new(Semaphore::new(QUERIES_MAX)),

@@ -55,7 +55,7 @@ impl LoginFlow {
     }
 
     /// Parses the cookie of a returning browser. `None` if it was modified or has expired.
-    pub(super) fn resume(cookie: &str, now_s: u64) -> Option<LoginFlow> {
+    pub(super) fn from_cookie(cookie: &str, now_s: u64) -> Option<LoginFlow> {
         let (number, page) = cookie.split_once('.')?;
         let number = URL_SAFE_NO_PAD.decode(number).ok()?;
         let time = number.get(16..)?.try_into().ok()?;
@@ -125,7 +125,7 @@ mod tests {
     #[test]
     fn another_node_can_complete_login() {
         let flow = LoginFlow::begin("/configs?name=a%20b", NOW_S);
-        let back = LoginFlow::resume(flow.cookie(), NOW_S + 300).unwrap();
+        let back = LoginFlow::from_cookie(flow.cookie(), NOW_S + 300).unwrap();
         assert_eq!(
             (back.state(&KEY), back.nonce(&KEY)),
             (flow.state(&KEY), flow.nonce(&KEY))
@@ -156,7 +156,7 @@ mod tests {
             (NOW_S - 61, false),
             (NOW_S + LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S, false),
         ] {
-            assert_eq!(LoginFlow::resume(&cookie, now_s).is_some(), counts, "{now_s}");
+            assert_eq!(LoginFlow::from_cookie(&cookie, now_s).is_some(), counts, "{now_s}");
         }
     }
 
@@ -186,10 +186,10 @@ mod tests {
         let flow = LoginFlow::begin("/a", NOW_S);
         let (number, _) = flow.cookie().split_once('.').unwrap();
         let other_page = format!("{number}.{}", URL_SAFE_NO_PAD.encode("/b"));
-        let changed = LoginFlow::resume(&other_page, NOW_S).unwrap();
+        let changed = LoginFlow::from_cookie(&other_page, NOW_S).unwrap();
         assert_ne!(changed.state(&KEY), flow.state(&KEY));
         for broken in ["", ".", "a.b", number, "AAAA.Lw"] {
-            assert_eq!(LoginFlow::resume(broken, NOW_S), None, "{broken}");
+            assert_eq!(LoginFlow::from_cookie(broken, NOW_S), None, "{broken}");
         }
     }
 }

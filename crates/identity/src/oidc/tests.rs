@@ -25,10 +25,10 @@ fn test_authenticator(provider: &MockProvider, more: &[(&str, &str)]) -> OidcAut
             "ROLE_ADMIN=ops;shop=/shop/dev;shop=client:shop-ci",
         ),
     ];
-    from_settings(&[&settings[..], more].concat())
+    authenticator_from_settings(&[&settings[..], more].concat())
 }
 
-fn from_settings(settings: &[(&str, &str)]) -> OidcAuthenticator {
+fn authenticator_from_settings(settings: &[(&str, &str)]) -> OidcAuthenticator {
     let settings = Settings::with(settings).expect("settings");
     OidcAuthenticator::new(
         &settings.access.company.oidc.expect("a provider"),
@@ -204,12 +204,12 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
         let provider = MockProvider::start().await;
         let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
         let claims = json!({"aud": "api", "client_id": "shop-ci"});
-        let first = provider.token(claims.clone());
+        let first = provider.issue_access_token(claims.clone());
         assert!(matches!(
             logins.authenticate_application(&first).await,
             Some(Ok(_))
         ));
-        provider.change_key(second);
+        provider.rotate_signing_key(second);
         assert!(
             complete_login(&provider, &logins, &logins).await.is_ok(),
             "{second}"
@@ -224,8 +224,8 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
         }
         let asked = provider.key_request_count();
         assert!(asked <= 3, "{asked}");
-        provider.change_key(third);
-        let token = provider.token(claims);
+        provider.rotate_signing_key(third);
+        let token = provider.issue_access_token(claims);
         assert_eq!(logins.authenticate_application(&token).await, rejected);
         advance_time(61).await;
         assert!(matches!(
@@ -240,7 +240,7 @@ async fn rotated_key_is_accepted_and_refetch_is_rate_limited() {
 async fn forged_tokens_do_not_block_valid_tokens_during_provider_outage() {
     let provider = MockProvider::start().await;
     let logins = test_authenticator(&provider, &[("RNACOS_OIDC_AUDIENCE", "api")]);
-    let token = |client: &str| provider.token(json!({"aud": "api", "client_id": client}));
+    let token = |client: &str| provider.issue_access_token(json!({"aud": "api", "client_id": client}));
     assert!(matches!(
         logins.authenticate_application(&token("a")).await,
         Some(Ok(_))
@@ -340,7 +340,7 @@ async fn plain_oauth_2_requires_stable_id() {
     let provider = MockProvider::start().await;
     let page = format!("{}/authorize", provider.issuer());
     let [token, info] = ["token", "userinfo"].map(|path| format!("{}/{path}", provider.issuer()));
-    let logins = from_settings(&[
+    let logins = authenticator_from_settings(&[
         ("RNACOS_OAUTH2_ENABLE", "true"),
         ("RNACOS_OAUTH2_SERVER_URL", provider.issuer()),
         ("RNACOS_OAUTH2_AUTHORIZATION_URL", &page),

@@ -63,7 +63,7 @@ impl Transport {
                 // Without a CONNECT tunnel, these status codes may come from the proxy itself.
                 Ok(response @ (403 | 407 | 500.., _)) if !is_direct && !is_tls => doubtful = Some(response),
                 Ok(response) => {
-                    self.record_route(is_direct);
+                    self.record_working_route(is_direct);
                     return Ok(response);
                 }
                 Err(reason) => failures.push(reason),
@@ -104,7 +104,7 @@ impl Transport {
         self.proxy.as_ref().is_some_and(|proxy| proxy.direct.is_none())
     }
 
-    fn record_route(&self, is_direct: bool) {
+    fn record_working_route(&self, is_direct: bool) {
         let was_direct = self.prefers_direct.swap(is_direct, Ordering::Relaxed);
         if self.tries_direct_and_proxy() && is_direct && !was_direct {
             tracing::warn!(

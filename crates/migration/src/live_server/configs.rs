@@ -21,7 +21,7 @@ impl ServerReader<'_> {
         if !self.is_rnacos {
             return Ok(());
         }
-        let id = item::default_as_public(namespace);
+        let id = item::namespace_or_public(namespace);
         let counts = skipped::namespace_counts(self.client, id).await?;
         let all = counts.and_then(|counts| counts.get("variant").copied());
         match all.unwrap_or(0).saturating_sub(variants) {
@@ -83,7 +83,7 @@ impl ServerReader<'_> {
                 self.emit_notice(Topic::Decrypted, &what).await?;
                 it.config.attributes.encrypted_data_key = Some(String::new());
             }
-            self.emit(gray_version_event(name.clone(), it)).await?;
+            self.emit(convert_gray_version(name.clone(), it)).await?;
         }
         Ok(count)
     }
@@ -111,14 +111,14 @@ impl ServerReader<'_> {
     async fn read_stored_config(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {
-            let Some(config) = self.client.config(name.key()).await? else {
+            let Some(config) = self.client.get_config(name.key()).await? else {
                 return Ok(None);
             };
             let was_decrypted = config.is_decrypted;
             if self.decrypts {
                 return Ok(Some((config, was_decrypted)));
             }
-            match self.client.with_ciphertext(name.key(), config).await {
+            match self.client.fetch_stored_form(name.key(), config).await {
                 Err(ClientError::Conflict(_)) if attempt < ENCRYPTED_READ_ATTEMPTS => attempt += 1,
                 read => return Ok(Some((read?, was_decrypted))),
             }
@@ -126,7 +126,7 @@ impl ServerReader<'_> {
     }
 }
 
-fn gray_version_event(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
+fn convert_gray_version(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
     let rule = match serde_json::from_value::<Rule>(it.rule) {
         Ok(rule) => rule,
         Err(error) => {

@@ -40,7 +40,7 @@ impl ServerReader<'_> {
             let mut topics = if self.is_rnacos {
                 BTreeSet::new()
             } else {
-                notice_topics(&set, &persistent)
+                compatibility_notices(&set, &persistent)
             };
             if !persistent.is_empty() && !others.is_empty() {
                 topics.insert(Topic::MixedServices);
@@ -61,7 +61,7 @@ impl ServerReader<'_> {
         for it in persistent {
             let first = clusters.entry((&it.ip, &it.port)).or_insert(&it.cluster);
             if **first == it.cluster {
-                self.emit(persistent_instance(name, it)).await?;
+                self.emit(convert_persistent_instance(name, it)).await?;
             } else {
                 let what = format!(
                     "instance {} of {name} in {}",
@@ -80,7 +80,7 @@ impl ServerReader<'_> {
 }
 
 /// Migration warnings for Nacos features that the service uses and rnacos may not provide.
-fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
+fn compatibility_notices(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
     let mut topics = BTreeSet::new();
     for instance in persistent {
         let cluster = set.clusters.get(&instance.cluster).cloned().unwrap_or_default();
@@ -97,7 +97,7 @@ fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<To
     topics
 }
 
-fn persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
+fn convert_persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
     let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
     let Some((port, weight)) = numbers else {
         return SkippedItem::skip_event(

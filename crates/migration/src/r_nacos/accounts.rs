@@ -23,14 +23,14 @@ pub(super) struct Accounts {
 }
 
 /// The namespaces that a user may access.
-enum Scope {
+enum NamespaceScope {
     All,
     /// Namespace IDs as displayed to users.
     Some(BTreeSet<String>),
 }
 
 impl Accounts {
-    pub(super) fn finish(self, each: ItemCallback<'_>) -> Result<()> {
+    pub(super) fn emit_accounts(self, each: ItemCallback<'_>) -> Result<()> {
         let mut granted = BTreeSet::new();
         for user in &self.users {
             let what = || format!("user {}", user.name);
@@ -100,11 +100,11 @@ impl Accounts {
             action: action.to_owned(),
         };
         match self.namespace_scope(user) {
-            Scope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
-            Scope::Some(namespaces) if namespaces.is_empty() => {
+            NamespaceScope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
+            NamespaceScope::Some(namespaces) if namespaces.is_empty() => {
                 Err("the user has no access to any namespace")
             }
-            Scope::Some(namespaces) => {
+            NamespaceScope::Some(namespaces) => {
                 let role = format!("{shared}-{}", user.name);
                 let permissions = namespaces.iter().map(|id| permission(&role, id)).collect();
                 Ok((role, permissions))
@@ -112,29 +112,29 @@ impl Accounts {
         }
     }
 
-    fn namespace_scope(&self, user: &User) -> Scope {
+    fn namespace_scope(&self, user: &User) -> NamespaceScope {
         let flags = user.flags.unwrap_or_default();
         let ids = |list: &[String]| -> BTreeSet<String> {
             let ids = list
                 .iter()
-                .map(|id| item::default_as_public(item::default_as_empty(id)));
+                .map(|id| item::namespace_or_public(item::namespace_or_empty(id)));
             ids.map(str::to_owned).collect()
         };
         if flags & NAMESPACE_LISTS_ENABLED == 0 {
-            return Scope::All;
+            return NamespaceScope::All;
         }
         if flags & ALL_NAMESPACES_DENIED != 0 {
-            return Scope::Some(BTreeSet::new());
+            return NamespaceScope::Some(BTreeSet::new());
         }
         let denied = ids(&user.denied);
         if flags & ALL_NAMESPACES_ALLOWED == 0 {
-            return Scope::Some(ids(&user.allowed).difference(&denied).cloned().collect());
+            return NamespaceScope::Some(ids(&user.allowed).difference(&denied).cloned().collect());
         }
         if denied.is_empty() {
-            return Scope::All;
+            return NamespaceScope::All;
         }
         let mut all = ids(&self.namespaces);
         all.insert("public".to_owned());
-        Scope::Some(all.difference(&denied).cloned().collect())
+        NamespaceScope::Some(all.difference(&denied).cloned().collect())
     }
 }

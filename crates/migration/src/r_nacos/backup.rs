@@ -35,7 +35,7 @@ pub async fn fetch_backup<Out: Write + Send + 'static>(
         }
     };
     let (mut bytes, mut waiting) = (0, Vec::new());
-    while let Some(part) = streamed.next().await? {
+    while let Some(part) = streamed.next_chunk().await? {
         bytes += part.len();
         if bytes > bytes_max {
             let reason = format!("the r-nacos backup exceeds {bytes_max} bytes");

@@ -83,11 +83,11 @@ fn lock_data_dir(dir: &Path) -> Result<File> {
 }
 
 fn read_messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<Vec<u8>>>> {
-    let mut file = File::open(path).map_err(SourceError::file(path))?;
+    let mut file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
     file.seek(SeekFrom::Start(from))
-        .map_err(SourceError::file(path))?;
+        .map_err(SourceError::io_error_mapper(path))?;
     let path = path.to_owned();
-    Ok(read_frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::file(&path))))
+    Ok(read_frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::io_error_mapper(&path))))
 }
 
 fn corrupt_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SourceError {

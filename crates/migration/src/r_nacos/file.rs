@@ -5,7 +5,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use super::tarball::{self, read_tarball};
-use super::transfer::{MAGIC, read_transfer};
+use super::transfer::{MAGIC, read_export_file};
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.
@@ -17,12 +17,12 @@ const SQLITE_MAGIC: &[u8] = b"SQLite format 3\0";
 /// # Errors
 /// The file has another format or is corrupt.
 pub fn read_file(path: &Path, each: ItemCallback<'_>) -> Result<()> {
-    let file = File::open(path).map_err(SourceError::file(path))?;
+    let file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
     let mut file = BufReader::new(file);
-    let head = file.fill_buf().map_err(SourceError::file(path))?;
+    let head = file.fill_buf().map_err(SourceError::io_error_mapper(path))?;
     let unreadable = |reason: &str| Err(SourceError::Unreadable(reason.to_owned()));
     if head.starts_with(MAGIC) {
-        return read_transfer(file, each);
+        return read_export_file(file, each);
     }
     if head.starts_with(SQLITE_MAGIC) {
         #[cfg(feature = "sqlite")]

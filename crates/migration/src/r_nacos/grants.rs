@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::messages::{ALL_NAMESPACES_ALLOWED, NAMESPACE_LISTS_ENABLED};
-use crate::item::{Permission, Role, User, default_as_empty};
+use crate::item::{Permission, Role, User, namespace_or_empty};
 
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
@@ -52,7 +52,7 @@ impl Grants {
                     "r-nacos cannot represent the permission {resource} {action}"
                 ));
             };
-            let may = namespaces.entry(default_as_empty(namespace)).or_default();
+            let may = namespaces.entry(namespace_or_empty(namespace)).or_default();
             may.0 |= permission.action.contains('r');
             may.1 |= permission.action.contains('w');
         }

@@ -10,7 +10,7 @@ const MESSAGE_BYTES_MAX: u64 = 1 << 30;
 
 /// Header of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TransferHeader {
+pub(super) struct ExportFileHeader {
     #[prost(uint64, tag = "2")]
     pub(super) made_ms: u64,
     #[prost(string, tag = "3")]
@@ -31,7 +31,7 @@ pub(super) struct TableName {
 
 /// A record of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TransferRecord {
+pub(super) struct ExportFileRecord {
     #[prost(string, tag = "1")]
     pub(super) table: String,
     #[prost(uint32, tag = "2")]

@@ -79,7 +79,7 @@ impl RecordConverter {
     /// # Errors
     /// The callback `each` returns an error.
     pub fn finish(self, each: ItemCallback<'_>) -> Result<()> {
-        self.accounts.finish(each)?;
+        self.accounts.emit_accounts(each)?;
         if self.mcp > 0 {
             let what = format!("MCP servers and tools ({})", self.mcp);
             each(SkippedItem::skip_event(
@@ -102,7 +102,7 @@ impl RecordConverter {
         } else {
             row.id
         };
-        if item::default_as_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
+        if item::namespace_or_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
             return Ok(());
         }
         self.accounts.namespaces.push(id.clone());
@@ -141,7 +141,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
     each(SourceEvent::Item(Item::Config(Box::new(item::Config {
         name,
         content: row.content,
-        history: versions_to_changes(row.versions, &attributes),
+        history: versions_to_history(row.versions, &attributes),
         has_no_beta: false,
         attributes,
     }))))
@@ -149,7 +149,7 @@ fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()>
 
 /// Converts config versions into history entries. r-nacos stores versions, each with its author. Nacos and
 /// rnacos store changes, which pair the author of an update with the previous content.
-fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
+fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
     for version in versions {

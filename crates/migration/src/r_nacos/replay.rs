@@ -118,9 +118,9 @@ impl ReplayState {
                     let ConfigRemove { key } = parse_entry_data(data)?;
                     self.remove(CONFIG_TABLE, key.into_bytes());
                 }
-                "TableManagerReq" => self.change_table(data)?,
-                "NamespaceReq" => self.change_namespace(data)?,
-                "NamingReq" => self.change_instance(data)?,
+                "TableManagerReq" => self.apply_table_entry(data)?,
+                "NamespaceReq" => self.apply_namespace_entry(data)?,
+                "NamingReq" => self.apply_instance_entry(data)?,
                 _ => {}
             }
         }
@@ -160,7 +160,7 @@ impl ReplayState {
         Ok(())
     }
 
-    fn change_table(&mut self, data: &Value) -> Result<()> {
+    fn apply_table_entry(&mut self, data: &Value) -> Result<()> {
         if let Some(set) = data.get("Set") {
             let row: TableRow = parse_entry_data(set)?;
             self.records.insert((row.table_name, row.key), row.value);
@@ -173,7 +173,7 @@ impl ReplayState {
         Ok(())
     }
 
-    fn change_namespace(&mut self, data: &Value) -> Result<()> {
+    fn apply_namespace_entry(&mut self, data: &Value) -> Result<()> {
         if let Some(deleted) = data.pointer("/Delete/id").and_then(Value::as_str) {
             self.remove(NAMESPACE_TABLE, deleted.as_bytes().to_vec());
             return Ok(());
@@ -227,7 +227,7 @@ impl ReplayState {
             || rows(INSTANCE_TABLE).any(|((_, key), _)| key.starts_with(&start))
     }
 
-    fn change_instance(&mut self, data: &Value) -> Result<()> {
+    fn apply_instance_entry(&mut self, data: &Value) -> Result<()> {
         let Some(request) = data.get("req") else {
             return Ok(());
         };

@@ -6,7 +6,7 @@ use std::io::BufRead;
 
 use prost::Message;
 
-use super::messages::{TransferHeader, TransferRecord, read_frames};
+use super::messages::{ExportFileHeader, ExportFileRecord, read_frames};
 use super::records::RecordConverter;
 use crate::source::{ItemCallback, Result, SourceError};
 
@@ -17,7 +17,7 @@ pub const MAGIC: &[u8] = b"naco\0\0\0\0";
 ///
 /// # Errors
 /// The file has a different format or is corrupt.
-pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
+pub fn read_export_file(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<()> {
     let broken = |reason: &dyn std::fmt::Display| {
         SourceError::Unreadable(format!("the r-nacos export file is corrupted: {reason}"))
     };
@@ -31,7 +31,7 @@ pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<(
     let header = messages
         .next()
         .ok_or_else(|| broken(&"the file header is missing"))??;
-    let header = TransferHeader::decode(&*header).map_err(|error| broken(&error))?;
+    let header = ExportFileHeader::decode(&*header).map_err(|error| broken(&error))?;
     let tables: HashMap<_, _> = header
         .tables
         .into_iter()
@@ -39,7 +39,7 @@ pub fn read_transfer(mut file: impl BufRead, each: ItemCallback<'_>) -> Result<(
         .collect();
     let mut records = RecordConverter::default();
     for record in messages {
-        let record = TransferRecord::decode(&*record?).map_err(|error| broken(&error))?;
+        let record = ExportFileRecord::decode(&*record?).map_err(|error| broken(&error))?;
         let table = tables.get(&record.table_id).unwrap_or(&record.table);
         records.convert_record(table, &record.key, &record.value, each)?;
     }

@@ -7,10 +7,10 @@ use prost::Message;
 
 use super::grants::Grants;
 use super::messages::{
-    Config, Instance, Namespace, TableName, TransferHeader, TransferRecord, User, VERSIONS_MAX, Version,
+    Config, Instance, Namespace, TableName, ExportFileHeader, ExportFileRecord, User, VERSIONS_MAX, Version,
 };
 use super::transfer::MAGIC;
-use crate::item::{self, Item, Operation, SkippedItem, default_as_public};
+use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
 /// The tables of an r-nacos export file. Records refer to them by their 1-based index in this array.
@@ -37,7 +37,7 @@ pub enum ItemWriteResult {
 }
 
 /// Writes an r-nacos export file.
-pub struct TransferWriter<W> {
+pub struct ExportFileWriter<W> {
     out: W,
     now_ms: u64,
     /// Number of config versions written so far, which is also the ID of the newest one.
@@ -51,25 +51,25 @@ pub struct TransferWriter<W> {
     grants: Grants,
 }
 
-impl<W: Write> TransferWriter<W> {
+impl<W: Write> ExportFileWriter<W> {
     /// Starts an r-nacos export file. `now_ms` is Unix time in milliseconds.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn new(mut out: W, now_ms: u64) -> io::Result<TransferWriter<W>> {
+    pub fn new(mut out: W, now_ms: u64) -> io::Result<ExportFileWriter<W>> {
         out.write_all(MAGIC)?;
         let tables = (1..).zip(TABLES).map(|(id, name)| TableName {
             id,
             name: name.to_owned(),
         });
-        let header = TransferHeader {
+        let header = ExportFileHeader {
             made_ms: now_ms,
             from: concat!("rnacos_", env!("CARGO_PKG_VERSION")).to_owned(),
             tables: tables.collect(),
             extended: b"{}".to_vec(),
         };
         out.write_all(&header.encode_length_delimited_to_vec())?;
-        Ok(TransferWriter {
+        Ok(ExportFileWriter {
             out,
             now_ms,
             versions: 0,
@@ -80,7 +80,7 @@ impl<W: Write> TransferWriter<W> {
         })
     }
 
-    /// Writes an item. Namespaces, users, roles and permissions are deferred until [`TransferWriter::finish`].
+    /// Writes an item. Namespaces, users, roles and permissions are deferred until [`ExportFileWriter::finish`].
     ///
     /// # Errors
     /// The file cannot be written.
@@ -186,7 +186,7 @@ impl<W: Write> TransferWriter<W> {
             description: it.attributes.description.clone(),
             ..Attributes::default()
         };
-        let lost = it.attributes.differences(&kept);
+        let lost = it.attributes.differing_attribute_names(&kept);
         let mut versions = config_versions(&it, self.now_ms);
         for version in &mut versions {
             self.versions += 1;
@@ -218,7 +218,7 @@ impl<W: Write> TransferWriter<W> {
             healthy: it.healthy,
             ephemeral: false,
             metadata: it.metadata.into_iter().collect::<HashMap<_, _>>(),
-            namespace: default_as_public(&it.name.namespace).to_owned(),
+            namespace: namespace_or_public(&it.name.namespace).to_owned(),
             group: it.name.group,
             service: it.name.name,
             cluster: Some(it.cluster),
@@ -229,7 +229,7 @@ impl<W: Write> TransferWriter<W> {
 
     fn write_record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         let table_id = (1..).zip(TABLES).find(|(_, name)| *name == table);
-        let record = TransferRecord {
+        let record = ExportFileRecord {
             table: String::new(),
             table_id: table_id.map_or(0, |(id, _)| id),
             key,
@@ -282,7 +282,7 @@ fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::r_nacos::transfer::read_transfer;
+    use crate::r_nacos::transfer::read_export_file;
 
     #[test]
     fn namespace_is_written_after_its_contents() {
@@ -303,7 +303,7 @@ mod tests {
             content: "x".to_owned(),
             ..item::Config::default()
         };
-        let mut writer = TransferWriter::new(Vec::new(), 1).expect("a head");
+        let mut writer = ExportFileWriter::new(Vec::new(), 1).expect("a head");
         for item in [namespace("a"), namespace("b"), Item::Config(Box::new(config))] {
             writer.write_item(item).expect("it is taken");
         }
@@ -311,7 +311,7 @@ mod tests {
         assert_eq!(done[0].1, ItemWriteResult::WrittenWithout(Vec::new()));
         assert!(matches!(&done[1], (shown, ItemWriteResult::Skipped(_)) if shown == "namespace b"));
         let mut found = Vec::new();
-        let read = read_transfer(&*file, &mut |it| {
+        let read = read_export_file(&*file, &mut |it| {
             found.push(it);
             Ok(())
         });

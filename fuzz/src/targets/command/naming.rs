@@ -9,7 +9,7 @@ use domain::naming::{
 use domain::state::{Command, NAMING_BATCH_MAX, NamingCommand};
 use raft::Index;
 
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 /// Number of kinds of commands that [`arbitrary_command`] generates.
 pub(super) const NAMING_COMMAND_KIND_COUNT: usize = 10;
@@ -78,7 +78,7 @@ pub(super) fn names_in_command(command: &Command) -> Vec<NamesInCommand<'_>> {
 }
 
 /// False if a weight or threshold is not a valid number.
-pub(super) fn numbers_are_valid(command: &Command) -> bool {
+pub(super) fn has_valid_weight_and_threshold(command: &Command) -> bool {
     let weight = |weight: f64| weight.is_finite() && weight >= 0.0;
     match command {
         Command::Naming(NamingCommand::InstancePut { persistent, .. }) => weight(persistent.instance.weight),
@@ -92,7 +92,7 @@ pub(super) fn numbers_are_valid(command: &Command) -> bool {
 }
 
 /// Generates a naming command of the given type from fuzz input.
-pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
+pub(super) fn arbitrary_command(kind: usize, input: &mut FuzzInput<'_>) -> Command {
     match kind {
         0 => Command::Naming(NamingCommand::InstancePut {
             service: arbitrary_service_key(input),
@@ -134,7 +134,7 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
             service: arbitrary_service_key(input),
             cluster: input.read_string().into(),
             settings: ClusterMetadata {
-                check_port: input.u16(),
+                check_port: input.read_u16(),
                 use_instance_port: input.read_bool(),
                 checker: input.read_string().into(),
                 metadata: arbitrary_metadata(input),
@@ -149,8 +149,8 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
             patch: OverridePatch {
                 weight: input.read_bool().then(|| arbitrary_weight(input)),
                 enabled: input.read_bool().then(|| input.read_bool()),
-                until_ms: input.read_bool().then(|| i64::from(input.u16())),
-                if_expired_by_ms: input.read_bool().then(|| i64::from(input.u16())),
+                until_ms: input.read_bool().then(|| i64::from(input.read_u16())),
+                if_expired_by_ms: input.read_bool().then(|| i64::from(input.read_u16())),
                 metadata: match input.number_below(4) {
                     0 => MetadataPatch::Keep,
                     1 => MetadataPatch::Set(arbitrary_metadata(input)),
@@ -171,14 +171,14 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
         }),
         _ => Command::Naming(NamingCommand::Sweep {
             services: (0..input.number_below(4))
-                .map(|_| (arbitrary_service_key(input), Index(input.number())))
+                .map(|_| (arbitrary_service_key(input), Index(input.read_number())))
                 .collect(),
             overrides: (0..input.number_below(4))
                 .map(|_| {
                     (
                         arbitrary_service_key(input),
                         arbitrary_endpoint(input),
-                        Index(input.number()),
+                        Index(input.read_number()),
                     )
                 })
                 .collect(),
@@ -186,7 +186,7 @@ pub(super) fn arbitrary_command(kind: usize, input: &mut Input<'_>) -> Command {
     }
 }
 
-fn arbitrary_service_key(input: &mut Input<'_>) -> ServiceKey {
+fn arbitrary_service_key(input: &mut FuzzInput<'_>) -> ServiceKey {
     let namespace = NamespaceId::new(&input.read_string());
     let (group, name) = (input.read_string(), input.read_string());
     if input.read_bool() {
@@ -195,21 +195,21 @@ fn arbitrary_service_key(input: &mut Input<'_>) -> ServiceKey {
     ServiceKey::new(&namespace, &group, &name)
 }
 
-fn arbitrary_endpoint(input: &mut Input<'_>) -> Endpoint {
-    Endpoint::new(&input.read_string(), input.u16(), &input.read_string())
+fn arbitrary_endpoint(input: &mut FuzzInput<'_>) -> Endpoint {
+    Endpoint::new(&input.read_string(), input.read_u16(), &input.read_string())
 }
 
-fn arbitrary_weight(input: &mut Input<'_>) -> f64 {
-    f64::from_bits(input.u64())
+fn arbitrary_weight(input: &mut FuzzInput<'_>) -> f64 {
+    f64::from_bits(input.read_u64())
 }
 
-fn arbitrary_metadata(input: &mut Input<'_>) -> Metadata {
+fn arbitrary_metadata(input: &mut FuzzInput<'_>) -> Metadata {
     (0..input.number_below(4))
         .map(|_| (input.read_string(), input.read_string()))
         .collect()
 }
 
-fn arbitrary_service_metadata(input: &mut Input<'_>) -> ServiceMetadata {
+fn arbitrary_service_metadata(input: &mut FuzzInput<'_>) -> ServiceMetadata {
     ServiceMetadata {
         ephemeral: input.read_bool(),
         protect_threshold: arbitrary_weight(input),

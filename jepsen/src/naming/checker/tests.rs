@@ -344,7 +344,7 @@ fn instance_listed_past_removal_deadline_is_violation() {
 }
 
 #[test]
-fn stamps_are_monotonic_and_increase_on_change() {
+fn timestamps_are_monotonic_and_increase_on_change() {
     let with = |stamps: [i64; 2], keepers: [u32; 2]| {
         let mut created = RecordBuilder::new();
         for (at, (stamp, keeper)) in (0..).zip(stamps.into_iter().zip(keepers)) {

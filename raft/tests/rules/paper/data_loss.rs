@@ -8,7 +8,7 @@ use raft::{AcknowledgedEntry, Conflict, Heartbeat, ReadId};
 fn node_with_two_committed_entries() -> NodeUnderTest {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 2));
-    node.take_sent();
+    node.take_sent_messages();
     assert_eq!(node.status().committed, Index(2));
     node
 }
@@ -29,12 +29,12 @@ fn conflict_with_committed_entry_is_reported() {
     let mut node = node_with_two_committed_entries();
     node.receive_message(3, 5, append_request(&[1, 5], 1, 0));
     assert_eq!(node.status().conflict, found(2, 5));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     // The leader probes whether the logs match at the index of a committed entry.
     let mut node = node_with_two_committed_entries();
     node.receive_message(3, 5, append_request(&[1, 3, 5], 2, 0));
     assert_eq!(node.status().conflict, found(2, 3));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(
         (node.status().last, node.status().committed),
         (Index(2), Index(2))
@@ -45,7 +45,7 @@ fn conflict_with_committed_entry_is_reported() {
     assert_eq!(node.status().base, Index(2));
     node.receive_message(3, 5, append_request(&[5], 0, 0));
     assert_eq!(node.status().conflict, found(2, 5));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
 }
 
 /// While its committed entries conflict with the leader's log, a node neither serves reads at the leader's indices nor
@@ -74,10 +74,10 @@ fn conflict_persists_until_logs_match() {
             checksum,
         }),
     );
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.status().base, Index(0));
     node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
-    assert!(node.take_sent().is_empty(), "the leader is not asked");
+    assert!(node.take_sent_messages().is_empty(), "the leader is not asked");
     node.receive_message(2, 6, append_request(&[1, 1, 6], 0, 0));
     assert_eq!(node.status().conflict, None);
     assert_eq!(node.status().last, Index(3));
@@ -156,13 +156,13 @@ fn match_index_is_reconfirmed_after_each_restart() {
         Index(1),
         "only this node is known to have it"
     );
-    node.take_sent();
+    node.take_sent_messages();
     node.tick(cluster::small_config().heartbeat_ticks);
     let held = AcknowledgedEntry {
         incarnation: Incarnation(20),
         entry: entry_id(1, 2),
     };
-    let reported = node.take_sent().into_iter().find_map(|(to, body)| match body {
+    let reported = node.take_sent_messages().into_iter().find_map(|(to, body)| match body {
         Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.last_acknowledged),
         _ => None,
     });

@@ -27,7 +27,7 @@ fn leader_steps_down_on_higher_term() {
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 7, append_request(&[7], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 6, append_request(&[6], 0, 0));
     let replies = std::mem::take(&mut node.cluster.network);
     assert_eq!(replies.len(), 1);
@@ -44,7 +44,7 @@ fn pre_vote_does_not_increment_term() {
     let status = node.status();
     assert_eq!((status.role, status.term), (RoleKind::PreCandidate, Term(0)));
     assert!(
-        node.take_sent()
+        node.take_sent_messages()
             .iter()
             .all(|(_, body)| matches!(body, Body::PreVote(_)))
     );
@@ -59,7 +59,7 @@ fn election_timeouts_are_randomized() {
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..60 {
         let mut waited = 0;
-        while node.take_sent().is_empty() {
+        while node.take_sent_messages().is_empty() {
             node.tick(1);
             waited += 1;
         }
@@ -77,7 +77,7 @@ fn vote_requests_wait_for_durable_self_vote() {
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(
         2,
         0,
@@ -88,7 +88,7 @@ fn vote_requests_wait_for_durable_self_vote() {
     );
     assert_eq!(node.status().role, RoleKind::Candidate);
     assert!(
-        node.take_sent().is_empty(),
+        node.take_sent_messages().is_empty(),
         "a vote request left before the vote was durable"
     );
     let hard = node.pending_writes()[0].hard_state.unwrap();
@@ -141,10 +141,10 @@ fn vote_is_sent_only_after_sync() {
     let mut node = NodeUnderTest::new();
     node.pause_disk();
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.pending_writes()[0].hard_state.unwrap().vote, Some(NodeId(2)));
     node.resume_disk();
-    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, true)]);
 }
 
 /// Raft paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
@@ -155,7 +155,7 @@ fn one_vote_per_term() {
     node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
     assert_eq!(
-        vote_results(&node.take_sent()),
+        vote_results(&node.take_sent_messages()),
         [(2, true), (3, false), (2, true)]
     );
 }
@@ -165,11 +165,11 @@ fn one_vote_per_term() {
 fn vote_survives_crash() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    node.take_sent();
+    node.take_sent_messages();
     node.cluster.crash(OWN_ID);
     node.cluster.restart(OWN_ID, |_, _| {});
     node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(3, false)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(3, false)]);
 }
 
 /// Raft paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same
@@ -187,9 +187,9 @@ fn voter_rejects_candidate_with_stale_log() {
         let mut node = NodeUnderTest::new();
         node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
         node.tick(30);
-        node.take_sent();
+        node.take_sent_messages();
         node.receive_message(2, 5, vote_request(5, last));
-        assert_eq!(vote_results(&node.take_sent()), [(2, expected)], "{last:?}");
+        assert_eq!(vote_results(&node.take_sent_messages()), [(2, expected)], "{last:?}");
     }
 }
 
@@ -224,9 +224,9 @@ fn vote_is_rejected_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.tick(9);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 8, vote_request(8, entry_id(7, 7)));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.status().term, Term(1));
     let question = VoteRequest {
         term: Term(9),
@@ -235,7 +235,7 @@ fn vote_is_rejected_while_leader_is_active() {
     };
     node.receive_message(3, 8, Body::PreVote(question));
     assert_eq!(
-        node.take_sent(),
+        node.take_sent_messages(),
         [(
             3,
             Body::PreVoteReply(VoteReply {
@@ -252,7 +252,7 @@ fn vote_is_rejected_while_leader_is_active() {
 fn transfer_vote_is_granted_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(
         3,
         2,
@@ -262,7 +262,7 @@ fn transfer_vote_is_granted_while_leader_is_active() {
             transfer: true,
         }),
     );
-    assert_eq!(vote_results(&node.take_sent()), [(3, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(3, true)]);
 }
 
 /// Raft thesis §6.2: a leader steps down if no quorum responds within an election timeout.
@@ -316,7 +316,7 @@ fn single_voter_becomes_leader_on_first_tick() {
 fn timeout_now_starts_election_immediately() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 1, Body::TimeoutNow);
     assert_eq!(
         node.status().role,
@@ -328,7 +328,7 @@ fn timeout_now_starts_election_immediately() {
         (node.status().role, node.status().term),
         (RoleKind::Candidate, Term(2))
     );
-    let asked = node.take_sent();
+    let asked = node.take_sent_messages();
     assert!(
         asked
             .iter()

@@ -2,7 +2,7 @@
 
 use super::*;
 use raft::{
-    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, SuspicionCleared,
+    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, DataLossRepaired,
 };
 
 fn heartbeat_reply(round: u64) -> Body {
@@ -69,7 +69,7 @@ fn rejoined_candidate_gets_vote_if_its_log_is_current() {
     let mut node = NodeUnderTest::new();
     node.receive_message(3, 1, append_request(&[1], 0, 1));
     node.tick(40);
-    node.take_sent();
+    node.take_sent_messages();
     let anew = Sender {
         incarnation: Incarnation(77),
         ..sender(2)
@@ -84,10 +84,10 @@ fn rejoined_candidate_gets_vote_if_its_log_is_current() {
         term: Term(9),
         granted: true,
     };
-    assert_eq!(node.take_sent(), [(2, Body::PreVoteReply(grant))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::PreVoteReply(grant))]);
     node.receive_message_from(anew, 9, Body::Vote(ask(EntryId::default())));
     node.receive_message_from(anew, 9, Body::Vote(ask(entry_id(1, 5))));
-    assert_eq!(vote_results(&node.take_sent()), [(2, false), (2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, false), (2, true)]);
 }
 
 /// The leader queries the snapshot progress of a member with a full disk after a delay, not after each
@@ -102,7 +102,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
     assert_eq!(node.status().base, Index(3));
     node.cluster.step(OWN_ID, Input::Unreachable(NodeId(3)));
     let questions = |node: &mut NodeUnderTest| {
-        let output = node.take_sent();
+        let output = node.take_sent_messages();
         output
             .iter()
             .filter(|(to, body)| *to == 3 && matches!(body, Body::Snapshot(_)))
@@ -201,7 +201,7 @@ fn snapshot_with_invalid_membership_is_ignored() {
         };
         node.receive_message(2, 5, Body::Snapshot(chunk));
         assert_eq!(node.status().base, Index(0));
-        assert_eq!(node.take_sent(), []);
+        assert_eq!(node.take_sent_messages(), []);
     }
 }
 
@@ -223,7 +223,7 @@ fn entries_after_conflict_are_validated() {
     let second = command(3, 2, first.checksum);
     node.receive_message(2, 5, append([first, second]));
     assert_eq!(node.status().last, Index(2));
-    node.take_sent();
+    node.take_sent_messages();
     let other = command(3, 1, Checksum(0));
     let text = Bytes::from_static(b"not a membership");
     let garbage = Entry::with_checksum(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
@@ -231,7 +231,7 @@ fn entries_after_conflict_are_validated() {
     rotten.payload = Bytes::from_static(b"not what was sealed");
     for second in [garbage, rotten] {
         node.receive_message(2, 5, append([other.clone(), second]));
-        assert_eq!(node.take_sent(), [], "it is taken for a leader's");
+        assert_eq!(node.take_sent_messages(), [], "it is taken for a leader's");
     }
 }
 
@@ -278,12 +278,12 @@ fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
     node.receive_message_from(suspect, 1, heartbeat_reply(0));
     assert_eq!(node.status().peers[0].matched, Index(0));
     assert!(node.status().peers[0].suspect);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message_from(suspect, 1, accepted_reply(2));
     let is_clearing =
         |output: &[(u64, Body)]| output.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
     assert!(
-        !is_clearing(&node.take_sent()),
+        !is_clearing(&node.take_sent_messages()),
         "cleared before it held all of the log"
     );
     node.receive_message_from(suspect, 1, accepted_reply(3));
@@ -292,11 +292,11 @@ fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
         Index(2),
         "a suspect's acknowledgement was counted"
     );
-    let cleared = SuspicionCleared {
+    let cleared = DataLossRepaired {
         suspicion: Boot(2),
         boot: Boot(2),
     };
-    assert!(node.take_sent().contains(&(2, Body::Cleared(cleared))));
+    assert!(node.take_sent_messages().contains(&(2, Body::Cleared(cleared))));
     node.receive_message_from(
         Sender {
             boot: Boot(2),
@@ -326,7 +326,7 @@ fn member_with_data_loss_neither_votes_nor_campaigns() {
     node.tick(100);
     assert_eq!(node.status().role, RoleKind::Follower);
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(2, false)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, false)]);
 }
 
 /// The data loss flag is cleared only by a message whose two boot numbers (restart counters) match, and only
@@ -341,7 +341,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(1),
             boot: Boot(2),
         }),
@@ -349,7 +349,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(1),
         }),
@@ -357,7 +357,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         3,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
@@ -366,7 +366,7 @@ fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
@@ -446,7 +446,7 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
         id: ProposalId(5),
         result: Err(Refusal::NoLeader),
     };
-    assert_eq!(node.take_sent(), [(2, Body::ForwardReply(vec![outcome]))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::ForwardReply(vec![outcome]))]);
     node.take_transcript();
     node.receive_message(2, 0, Body::ForwardReply(vec![outcome]));
     assert_eq!(
@@ -509,12 +509,12 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new();
     node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Critical));
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    assert_eq!(node.take_sent(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     node.tick(40);
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     assert!(
-        vote_results(&node.take_sent()).contains(&(3, true)),
+        vote_results(&node.take_sent_messages()).contains(&(3, true)),
         "term and vote are always written"
     );
 }
@@ -559,7 +559,7 @@ fn reads_fail_when_no_op_cannot_commit() {
         );
         reported
             .1
-            .extend(node.take_sent().into_iter().filter_map(|(to, body)| match body {
+            .extend(node.take_sent_messages().into_iter().filter_map(|(to, body)| match body {
                 Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
                 _ => None,
             }));
@@ -599,7 +599,7 @@ fn corrupt_snapshot_is_transferred_again() {
     node.resume_disk();
     let status = node.status();
     assert_eq!((status.base, status.last), (Index(0), Index(1)), "the log stays");
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, piece(5, b"hot "));
     let nothing = Body::SnapshotReply(raft::SnapshotReply {
         last: meta.last,
@@ -607,7 +607,7 @@ fn corrupt_snapshot_is_transferred_again() {
         chunk_offset: Some(5),
         installed: None,
     });
-    assert_eq!(node.take_sent(), [(2, nothing)]);
+    assert_eq!(node.take_sent_messages(), [(2, nothing)]);
     node.receive_message(2, 1, piece(0, b"snapshot "));
     assert_eq!(node.status().base, Index(9), "the second time it is whole");
 }

@@ -125,7 +125,7 @@ fn removed_leader_steps_down_after_commit() {
         (RoleKind::Learner, Index(3))
     );
     assert!(
-        node.take_sent().iter().any(|(_, body)| *body == Body::TimeoutNow),
+        node.take_sent_messages().iter().any(|(_, body)| *body == Body::TimeoutNow),
         "hands over"
     );
     node.tick(200);
@@ -181,7 +181,7 @@ fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut node = NodeUnderTest { cluster };
     assert_eq!(node.status().role, RoleKind::Learner);
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, true)]);
 }
 
 /// Changes that contradict the current membership are rejected with a reason. No-op changes succeed.

@@ -47,7 +47,7 @@ fn three_nodes_elect_replicate_and_apply() {
 fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 5, append_request(&[1, 1, 4, 4], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     let at = |asked| Append {
         previous: asked,
         entries: Vec::new(),
@@ -66,7 +66,7 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
         )
     };
     assert_eq!(
-        node.take_sent(),
+        node.take_sent_messages(),
         [
             rejected(9, entry_id(4, 4)),
             rejected(4, entry_id(1, 2)),
@@ -92,11 +92,11 @@ fn conflicting_entries_are_replaced() {
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 0));
     assert_eq!(node.status().last, Index(4));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
 }
 
 /// An append from before a compaction has no effect, and triggers no request for compacted entries. See
@@ -107,10 +107,10 @@ fn append_before_compaction_point_is_harmless() {
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 4));
     node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1, 1], 1, 0));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
@@ -119,10 +119,10 @@ fn append_before_compaction_point_is_harmless() {
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.pause_disk();
     node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 3));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.status().committed, Index(3));
     assert_eq!(
         node.status().applied,
@@ -131,11 +131,11 @@ fn follower_acks_only_after_sync() {
     );
     node.receive_message(2, 1, append_request(&[1, 1, 1], 3, 3));
     assert!(
-        node.take_sent().is_empty(),
+        node.take_sent_messages().is_empty(),
         "an empty append must not acknowledge what is not durable either"
     );
     node.resume_disk();
-    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
     assert_eq!(node.status().applied, Index(3));
 }
 
@@ -146,7 +146,7 @@ fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
     node.pause_disk();
     node.cluster.propose(OWN_ID, &["a"]);
-    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    assert_eq!(sent_appends(&node.take_sent_messages(), 2), [(1, vec![2], 1)]);
     node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         node.status().committed,
@@ -183,7 +183,7 @@ fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
     node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
     node.tick(30);
-    node.take_sent();
+    node.take_sent_messages();
     node.win_election();
     let leader = node.status();
     assert_eq!((leader.term, leader.last), (Term(3), Index(3)));
@@ -205,7 +205,7 @@ fn appends_are_pipelined_within_window() {
     for payload in ["a", "b", "c", "d", "e", "f"] {
         node.cluster.propose(OWN_ID, &[payload]);
     }
-    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
+    let sent: Vec<_> = sent_appends(&node.take_sent_messages(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -215,7 +215,7 @@ fn appends_are_pipelined_within_window() {
         "four appends are the window"
     );
     node.receive_message(2, 1, accepted_reply(3));
-    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
+    let sent: Vec<_> = sent_appends(&node.take_sent_messages(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -232,9 +232,9 @@ fn appends_are_pipelined_within_window() {
 fn lost_append_is_detected_by_next_heartbeat() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.take_sent();
+    node.take_sent_messages();
     node.tick(2);
-    let round = node.take_sent().iter().find_map(|(_, body)| match body {
+    let round = node.take_sent_messages().iter().find_map(|(_, body)| match body {
         Body::Heartbeat(Heartbeat { round, .. }) => Some(*round),
         _ => None,
     });
@@ -244,7 +244,7 @@ fn lost_append_is_detected_by_next_heartbeat() {
     };
     node.receive_message(2, 1, Body::HeartbeatReply(reply));
     assert_eq!(
-        sent_appends(&node.take_sent(), 2),
+        sent_appends(&node.take_sent_messages(), 2),
         [(2, vec![], 1)],
         "asks before it sends anything twice"
     );
@@ -256,7 +256,7 @@ fn lost_append_is_detected_by_next_heartbeat() {
             hint: entry_id(1, 1),
         }),
     );
-    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    assert_eq!(sent_appends(&node.take_sent_messages(), 2), [(1, vec![2], 1)]);
 }
 
 /// The leader announces a new commit index immediately, in a separate message if there is nothing else to
@@ -265,9 +265,9 @@ fn lost_append_is_detected_by_next_heartbeat() {
 fn commit_index_is_announced_immediately() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, accepted_reply(2));
-    let output = node.take_sent();
+    let output = node.take_sent_messages();
     assert_eq!(
         (sent_appends(&output, 2), sent_appends(&output, 3)),
         (vec![(2, vec![], 2)], vec![(2, vec![], 2)])
@@ -280,11 +280,11 @@ fn commit_index_is_announced_immediately() {
 fn commit_announcement_is_not_acknowledged() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
-    assert_eq!((node.take_sent(), node.status().committed), (vec![], Index(2)));
+    assert_eq!((node.take_sent_messages(), node.status().committed), (vec![], Index(2)));
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
 }
 
 /// Raft thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
@@ -344,8 +344,8 @@ fn read_waits_for_no_op_and_later_heartbeat_round() {
 fn snapshot_keeps_matching_log_tail() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 1));
-    node.take_sent();
-    let all = entries(&[1, 1, 1, 1]);
+    node.take_sent_messages();
+    let all = entries_with_terms(&[1, 1, 1, 1]);
     let meta = SnapshotMeta {
         last: all[2].id,
         checksum: all[2].checksum,
@@ -366,7 +366,7 @@ fn snapshot_keeps_matching_log_tail() {
         chunk_offset: None,
         installed: Some(Index(3)),
     };
-    assert_eq!(node.take_sent(), [(2, Body::SnapshotReply(reply))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::SnapshotReply(reply))]);
     assert_eq!(
         (node.status().last, node.status().committed),
         (Index(4), Index(3))

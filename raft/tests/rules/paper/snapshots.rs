@@ -59,7 +59,7 @@ fn snapshot_install_steps_are_ordered() {
         file_checksum: crc32fast::hash(b"snapshot "),
     };
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.pause_disk();
     let data = Bytes::from_static(b"snapshot ");
     let checksum = crc32fast::hash(&data);
@@ -107,7 +107,7 @@ fn snapshot_install_steps_are_ordered() {
         chunk_offset: None,
         installed: Some(Index(9)),
     };
-    assert_eq!(node.take_sent().pop(), Some((2, Body::SnapshotReply(installed))));
+    assert_eq!(node.take_sent_messages().pop(), Some((2, Body::SnapshotReply(installed))));
 }
 
 /// Writes entries, and allows the log to be compacted up to the applied index.
@@ -334,7 +334,7 @@ fn restarted_sender(id: u64) -> Sender {
 
 /// The snapshot chunks sent since the last call, each as the snapshot's last entry and the chunk's offset.
 fn take_sent_chunks(leader: &mut NodeUnderTest) -> Vec<(EntryId, u64)> {
-    let output = leader.take_sent().into_iter();
+    let output = leader.take_sent_messages().into_iter();
     output
         .filter_map(|(_, body)| match body {
             Body::Snapshot(chunk) => Some((chunk.meta.last, chunk.offset)),

@@ -1,10 +1,10 @@
 //! A rejection is definitive: an operation that was rejected and not retried never takes effect.
 
-use super::{CheckResult, Violation, WordMap};
+use super::{CheckResult, Violation, IntegerMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct DefiniteRejections {
-    refused: WordMap<u64, ()>,
+    refused: IntegerMap<u64, ()>,
 }
 
 impl DefiniteRejections {

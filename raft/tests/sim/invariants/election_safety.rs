@@ -2,11 +2,11 @@
 
 use raft::Term;
 
-use super::{CheckResult, MemberUid, Violation, WordMap};
+use super::{CheckResult, MemberUid, Violation, IntegerMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ElectionSafety {
-    leaders: WordMap<u64, MemberUid>,
+    leaders: IntegerMap<u64, MemberUid>,
 }
 
 impl ElectionSafety {

@@ -4,12 +4,12 @@
 use raft::Index;
 
 use super::super::state_machine::ApplyOutcome;
-use super::{CheckResult, Violation, WordMap};
+use super::{CheckResult, Violation, IntegerMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
     /// Index at which each client write took effect, by its unique ID (`stamp`).
-    effects: WordMap<u64, Index>,
+    effects: IntegerMap<u64, Index>,
 }
 
 impl ExactlyOnce {

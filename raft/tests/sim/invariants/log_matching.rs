@@ -5,7 +5,7 @@
 
 use raft::{Entry, EntryId};
 
-use super::{MemberUid, Violation, WordMap};
+use super::{MemberUid, Violation, IntegerMap};
 
 #[derive(Clone, Copy, Debug)]
 struct SeenEntry {
@@ -16,7 +16,7 @@ struct SeenEntry {
 
 #[derive(Debug, Default)]
 pub(crate) struct LogMatching {
-    entries: WordMap<(u64, u64), SeenEntry>,
+    entries: IntegerMap<(u64, u64), SeenEntry>,
 }
 
 impl LogMatching {

@@ -45,7 +45,7 @@ impl History {
         };
         let fingerprint = fingerprint(machine);
         match self.get(entry.index()) {
-            Some(first) => check_matches_first_application(*first, at, fingerprint).map(|()| false),
+            Some(first) => check_state_matches_history(*first, at, fingerprint).map(|()| false),
             None => {
                 if entry.index() != self.last_index().next() {
                     let text = format!("index {} is applied after {}", entry.index(), self.last_index());
@@ -67,7 +67,7 @@ impl History {
             return Ok(());
         }
         match self.get(machine.applied.id.index) {
-            Some(first) => check_matches_first_application(*first, machine.applied, fingerprint(machine)),
+            Some(first) => check_state_matches_history(*first, machine.applied, fingerprint(machine)),
             None => Err(Violation::new(
                 "state_machine_safety",
                 format!(
@@ -79,7 +79,7 @@ impl History {
     }
 }
 
-fn check_matches_first_application(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
+fn check_state_matches_history(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
     if first.at != at {
         let text = format!(
             "index {}: {:?} was applied, now {:?}",

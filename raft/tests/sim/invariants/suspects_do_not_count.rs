@@ -29,7 +29,7 @@ pub(crate) fn check_outgoing_message(message: &Message, disk: &Disk) -> CheckRes
 
 /// Checks a node whose data loss flag was cleared: its disk must again contain all entries that were committed
 /// when the corruption was detected (see `Bug::R43`, `Bug::R44`).
-pub(crate) fn check_suspicion_cleared(
+pub(crate) fn check_lost_entries_restored(
     id: NodeId,
     disk: &Disk,
     lost_at: Index,

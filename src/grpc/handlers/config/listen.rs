@@ -20,7 +20,7 @@ use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::clients::Clients;
 use crate::service::config::ServedVersion;
 use crate::service::config::listen::ListenedConfig;
@@ -71,20 +71,20 @@ async fn find_changed_configs(
         return Ok(Vec::new());
     }
     // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
-    call.check_not_evacuated()?;
+    call.check_not_asked_to_reconnect()?;
     let permissions = call.client_permissions();
     if !permissions.is_authenticated() {
         admitted.clone()?;
     }
     let may_read =
-        |entry: &ListenedConfig| permissions.satisfies_requirement(&config_read_requirement(&entry.key));
+        |entry: &ListenedConfig| permissions.has_permission(&config_read_permission(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
     let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;
     if !withheld.is_empty() {
         let watch = &listening.watch;
         watch
-            .withhold(withheld)
+            .record_denied_configs(withheld)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
         call.connections().record_withheld_pushes(&call.client);
         if admitted.is_ok() {
@@ -100,7 +100,7 @@ async fn find_changed_configs(
 }
 
 /// The permission required to be notified of a config.
-fn config_read_requirement(key: &ConfigKey) -> AccessRequirement<'_> {
+fn config_read_permission(key: &ConfigKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::config(key), Action::Read)
 }
 
@@ -141,8 +141,8 @@ pub(super) fn record_received_version(call: &Call, key: &ConfigKey, reading: &Se
 
 /// Called when a client has registered. Some SDKs send their listen requests only after a delay; until then, such a
 /// client is notified of all changes.
-pub(in crate::grpc) fn expect_listeners(client: &Arc<Client>, gateway: &Gateway) {
-    if listener_info(client, None).reports_configs_late() {
+pub(in crate::grpc) fn notify_all_until_first_listen(client: &Arc<Client>, gateway: &Gateway) {
+    if listener_info(client, None).delays_listen_requests() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
         // `None` if the client has already disconnected.
         drop(ConfigListenerState::get_or_create(client, gateway, tag));
@@ -173,11 +173,11 @@ pub(in crate::grpc) fn recheck_listener_permissions(
     client: &Client,
     gateway: &Gateway,
     permissions: &ClientPermissions<'_>,
-) -> PermissionReview {
+) -> PermissionRecheckCounts {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
-        return PermissionReview::default();
+        return PermissionRecheckCounts::default();
     };
-    let mut may_read = |key: &ConfigKey| permissions.satisfies_requirement(&config_read_requirement(key));
+    let mut may_read = |key: &ConfigKey| permissions.has_permission(&config_read_permission(key));
     gateway
         .services()
         .configs
@@ -191,7 +191,7 @@ pub(in crate::grpc) fn listens_to_forbidden_config(client: &Client, check: &mut 
         .map(|listening| listening.watch.keys());
     keys.into_iter()
         .flatten()
-        .any(|key| check(config_read_requirement(&key)).is_err())
+        .any(|key| check(config_read_permission(&key)).is_err())
 }
 
 fn listener_info<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'a> {
@@ -232,7 +232,7 @@ impl ConfigListenerState {
         gateway: &Gateway,
         tag: Option<&str>,
     ) -> Option<Arc<ConfigListenerState>> {
-        client.extension(|| {
+        client.get_or_init_extension(|| {
             let services = Arc::clone(gateway.services());
             let watch = Arc::new(services.configs.open_watch(&listener_info(client, tag)));
             let (alive, gone) = oneshot::channel::<Infallible>();
@@ -273,7 +273,7 @@ impl ConfigPusher for ConfigStreamPusher {
     /// a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
         let permissions = ClientPermissions::for_client(Some(&self.services.access), &self.client);
-        !permissions.is_authenticated() || permissions.satisfies_requirement(&config_read_requirement(key))
+        !permissions.is_authenticated() || permissions.has_permission(&config_read_permission(key))
     }
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {

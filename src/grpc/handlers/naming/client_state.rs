@@ -57,7 +57,7 @@ impl NamingClientState {
     /// serves the client.
     pub(in crate::grpc::handlers) fn get_or_create(call: &Call) -> Result<Arc<NamingClientState>, Failure> {
         let client = &call.client;
-        let connected = client.extension(|| {
+        let connected = client.get_or_init_extension(|| {
             let naming = Arc::new(
                 call.services()
                     .naming
@@ -70,10 +70,10 @@ impl NamingClientState {
                 NamingStreamPusher(Arc::clone(client)),
             );
             let served = Arc::clone(&naming);
-            call.tasks().spawn_until_shutdown(async move {
+            call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.naming.subscribers.serve(&served, &pusher) => {}
+                    () = services.naming.subscribers.run_push_loop(&served, &pusher) => {}
                 }
             });
             let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());

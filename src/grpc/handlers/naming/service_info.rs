@@ -133,7 +133,7 @@ impl ServiceRequest for SubscribeServiceRequest<'_> {
         let key = parse_service_key(&self.namespace, &self.group_name, &self.service_name);
         let filter = parse_cluster_filter(&self.clusters, false);
         if let (Err(rejected), Ok(key), Ok(filter)) = (&admitted, &key, &filter) {
-            return withhold_subscription(call, self, key, filter)
+            return suspend_denied_subscription(call, self, key, filter)
                 .then(|| {
                     Bytes::from(self.requested_service().json_without_hosts(response_format(call))).into()
                 })
@@ -189,7 +189,7 @@ async fn current_instance_list(
 /// Handles a subscription to a service that the client may not read. The service is pushed as soon as the client has
 /// permission, because some SDKs do not retry. Returns true if the client is only unsubscribing, which needs no
 /// permission.
-fn withhold_subscription(
+fn suspend_denied_subscription(
     call: &Call,
     request: &SubscribeServiceRequest<'_>,
     key: &ServiceKey,

@@ -119,7 +119,7 @@ impl PeerHandler {
             // different entry at this index. Since this node may have lost and regained leadership, the membership must
             // contain the change as well.
             Ok(())
-                if is_leader_since_entry(&handle.status(), at)
+                if has_led_since_entry(&handle.status(), at)
                     && membership_includes_change(&handle.status(), &change) =>
             {
                 return self.membership_changed_reply(handle, Some(at));
@@ -169,7 +169,7 @@ pub(super) fn feature_level_rejection(level: u32, from: &PeerIdentity) -> Option
     })
 }
 
-fn is_leader_since_entry(status: &NodeStatus, at: EntryId) -> bool {
+fn has_led_since_entry(status: &NodeStatus, at: EntryId) -> bool {
     status.leads() && status.raft.term >= at.term
 }
 

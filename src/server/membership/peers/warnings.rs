@@ -65,7 +65,7 @@ impl PeerWarnings {
     }
 
     /// The messages of all current warnings.
-    pub(super) fn all(&self) -> Vec<String> {
+    pub(super) fn active_messages(&self) -> Vec<String> {
         let mut warnings = self.by_node.lock().unwrap_or_else(PoisonError::into_inner);
         let now = clock::now();
         warnings.retain(|_, warning| now < warning.seen + WARNING_TTL);

@@ -166,7 +166,7 @@ impl Permissions<'_> {
             ) => may_write(Resource::service(service)),
             Command::Lock(edit) => may_write(Resource {
                 name: Some(&edit.lock_key()?.name),
-                ..Resource::all(Kind::Lock, "")
+                ..Resource::all_in_namespace(Kind::Lock, "")
             }),
             _ => return None,
         })
@@ -228,7 +228,7 @@ mod tests {
         }
     }
 
-    fn set_password(keep_tokens: bool) -> DirectoryEdit {
+    fn set_password_edit(keep_tokens: bool) -> DirectoryEdit {
         DirectoryEdit::SetPassword {
             user: "bob".into(),
             password: PasswordHash::from_stored_hash("new"),
@@ -269,7 +269,7 @@ mod tests {
             create_user_edit("ann"),
             permission_edit("test:*:*", true),
             permission_edit("prod:*:*", false),
-            set_password(true),
+            set_password_edit(true),
         ] {
             assert_eq!(
                 recheck_write(vec![edit.clone()], &publish_command(), false),
@@ -289,7 +289,7 @@ mod tests {
                 user: "bob".into(),
                 locked: true,
             }],
-            vec![set_password(false)],
+            vec![set_password_edit(false)],
             vec![DirectoryEdit::Unbind {
                 role: "dev".into(),
                 user: "bob".into(),
@@ -301,7 +301,7 @@ mod tests {
             assert!(matches!(result, Err(Error::Denied(_))), "{edits:?}: {result:?}");
         }
         assert_eq!(
-            recheck_write(vec![set_password(true)], &publish_command(), true),
+            recheck_write(vec![set_password_edit(true)], &publish_command(), true),
             Err(AccessDenied::NoUser.into())
         );
     }

@@ -33,7 +33,7 @@ pub(crate) enum Staleness {
 
 /// The result of one round of status requests to the peers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Observation {
+pub(crate) struct PeerObservation {
     /// The applied index of this node, read after the responses.
     pub(crate) applied: Index,
     pub(crate) has_leader: bool,
@@ -58,7 +58,7 @@ pub(crate) struct StalenessDetector {
 
 impl StalenessDetector {
     /// Updates the staleness from one round of peer status responses.
-    pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
+    pub(crate) fn observe(&mut self, now: Instant, seen: PeerObservation) -> Staleness {
         let ahead = seen
             .best_peer
             .map(|(_, index)| index)
@@ -106,14 +106,14 @@ impl ConditionStreak {
 mod tests {
     use super::*;
 
-    struct Node {
+    struct SimulatedNode {
         detector: StalenessDetector,
         now: Instant,
     }
 
-    impl Node {
-        fn new() -> Node {
-            Node {
+    impl SimulatedNode {
+        fn new() -> SimulatedNode {
+            SimulatedNode {
                 detector: StalenessDetector::default(),
                 now: engine::clock::now(),
             }
@@ -128,7 +128,7 @@ mod tests {
             peer: Option<u64>,
         ) -> Staleness {
             let best_peer = peer.map(|index| (NodeId(2), Index(index)));
-            let seen = Observation {
+            let seen = PeerObservation {
                 applied: Index(applied),
                 has_leader,
                 best_peer,
@@ -143,7 +143,7 @@ mod tests {
 
     #[test]
     fn node_without_progress_lags_until_caught_up() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         assert_eq!(node.observe_for_seconds(4, 10, true, Some(20)), Staleness::None);
         assert_eq!(
             node.observe_for_seconds(1, 10, true, Some(20)),
@@ -159,7 +159,7 @@ mod tests {
 
     #[test]
     fn slow_node_is_not_reported_as_lagging() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         for step in 1..50 {
             assert_eq!(
                 node.observe_for_seconds(3, step, true, Some(step * 1_000)),
@@ -170,14 +170,14 @@ mod tests {
 
     #[test]
     fn first_write_after_idle_hour_is_not_lag() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(3_600, 10, true, Some(10));
         assert_eq!(node.observe_for_seconds(1, 10, true, Some(11)), Staleness::None);
     }
 
     #[test]
     fn process_pause_is_not_lag() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(1, 10, true, Some(11));
         node.now += Duration::from_secs(60);
         assert_eq!(node.observe_for_seconds(1, 10, true, Some(500)), Staleness::None);
@@ -185,7 +185,7 @@ mod tests {
 
     #[test]
     fn leaderless_node_is_isolated_unless_peer_is_ahead() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         assert_eq!(node.observe_for_seconds(4, 10, false, None), Staleness::None);
         assert_eq!(node.observe_for_seconds(1, 10, false, None), Staleness::Isolated);
         assert_eq!(
@@ -201,7 +201,7 @@ mod tests {
 
     #[test]
     fn lagging_node_serves_again_without_up_to_date_peer() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(5, 10, true, Some(20));
         assert_eq!(node.observe_for_seconds(2, 10, false, None), Staleness::Lagging);
         assert_eq!(

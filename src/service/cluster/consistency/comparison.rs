@@ -10,7 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{Boot, Configuration, Conflict, Incarnation, Index, NodeId};
 
-use domain::state::DigestPoint;
+use domain::state::DigestAtIndex;
 use engine::cluster::Divergence;
 
 /// State digests reported by a member.
@@ -21,12 +21,12 @@ pub(super) struct MemberDigests {
     /// Version of the digest algorithm. Only digests of the same version can be compared.
     pub(super) digest_version: u32,
     /// Digests of the state by log entry.
-    pub(super) points: BTreeMap<Index, DigestPoint>,
+    pub(super) points: BTreeMap<Index, DigestAtIndex>,
 }
 
 /// State comparison results for each pair of members.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), MemberPair>);
+pub(super) struct StateComparison(BTreeMap<(NodeId, NodeId), MemberPair>);
 
 /// A pair of members, the one with the lower ID first.
 #[derive(Clone, Debug)]
@@ -52,7 +52,7 @@ struct StateMismatch {
 /// Number of comparison rounds that must find a state mismatch before it is reported.
 const CONFIRMATION_ROUNDS: u32 = 2;
 
-impl Comparison {
+impl StateComparison {
     /// Evaluates the state digests from one round of peer queries. Returns true if any two members could be
     /// compared.
     pub(super) fn evaluate_round(

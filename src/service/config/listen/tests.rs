@@ -160,7 +160,7 @@ fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     }
 }
 
-fn ok_names(names: &[&str]) -> Result<Vec<String>> {
+fn ok_with_data_ids(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
@@ -169,7 +169,7 @@ async fn changes_are_reported_immediately_in_request_order() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let started = clock::now();
     let changed = node.poll(&[("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")]);
-    assert_eq!(changed.await, ok_names(&["c", "gone", "b"]));
+    assert_eq!(changed.await, ok_with_data_ids(&["c", "gone", "b"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
     assert_eq!(node.push.watch_counts(), (0, 0, 0), "nobody is left behind");
 }
@@ -178,7 +178,7 @@ async fn changes_are_reported_immediately_in_request_order() {
 async fn poll_without_change_returns_empty_at_deadline() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_names(&[]));
+    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_with_data_ids(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(*node.rounds.lock().unwrap(), 0, "nobody is asked for nothing");
 }
@@ -192,7 +192,7 @@ async fn only_changed_config_is_reported() {
         node.publish("other", "1");
         node.publish("b", "2");
     });
-    assert_eq!(changed, ok_names(&["b"]));
+    assert_eq!(changed, ok_with_data_ids(&["b"]));
 }
 
 /// If the configs were compared before the client is registered, this race would lose the update: the change comes
@@ -202,7 +202,7 @@ async fn change_right_after_comparison_is_not_lost() {
     let node = ScriptedNode::new(&[("a", "1")]);
     *node.after_next_read.lock().unwrap() = Some(("a", "2"));
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1")]).await, ok_names(&["a"]));
+    assert_eq!(node.poll(&[("a", "1")]).await, ok_with_data_ids(&["a"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
@@ -216,7 +216,7 @@ async fn lagging_node_does_not_report_older_version() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         node.publish("a", "4");
     });
-    assert_eq!(changed, ok_names(&["a"]), "only the fourth is news");
+    assert_eq!(changed, ok_with_data_ids(&["a"]), "only the fourth is news");
     assert_eq!(
         *node.rounds.lock().unwrap(),
         1,
@@ -236,7 +236,7 @@ async fn change_on_lagging_node_also_requires_read_index() {
     });
     assert_eq!(
         changed,
-        ok_names(&[]),
+        ok_with_data_ids(&[]),
         "the second version is not news for one who has the third"
     );
     assert_eq!(*node.rounds.lock().unwrap(), 1);
@@ -251,7 +251,7 @@ async fn changes_are_not_reported_without_leader() {
         tokio::time::sleep(Duration::from_secs(7)).await;
         node.leader.send_replace(true);
     });
-    assert_eq!(changed, ok_names(&["a"]));
+    assert_eq!(changed, ok_with_data_ids(&["a"]));
     assert_eq!(started.elapsed(), Duration::from_secs(7));
 
     node.leader.send_replace(false);
@@ -261,7 +261,7 @@ async fn changes_are_not_reported_without_leader() {
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(
         node.poll(&[("a", "1")]).await,
-        ok_names(&[]),
+        ok_with_data_ids(&[]),
         "what does not differ needs no leader"
     );
 }
@@ -278,14 +278,14 @@ async fn unreadable_config_does_not_hide_other_changes() {
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("a", "2");
     });
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["a"]), 6));
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["a"]), 6));
 
     // The permission is granted after four seconds.
     let started = clock::now();
     let granted = |key: &ConfigKey| no_secret(key) || started.elapsed() >= Duration::from_secs(4);
     let client = [("secret", "0"), ("a", "2")];
     let changed = node.poll_with_permissions(&client, &stop, &granted).await;
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["secret"]), 4));
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["secret"]), 4));
 
     // A client that may read nothing gets an error when a config changes.
     let (changed, ()) = tokio::join!(
@@ -310,7 +310,7 @@ async fn shutdown_ends_all_polls_immediately() {
             tokio::time::sleep(Duration::from_secs(1)).await;
             stop.begin();
         });
-        assert_eq!(changed, ok_names(&[]));
+        assert_eq!(changed, ok_with_data_ids(&[]));
         assert_eq!(started.elapsed(), Duration::from_secs(1));
     }
 }
@@ -332,7 +332,7 @@ async fn snapshot_install_triggers_full_comparison() {
         node.state.lock().unwrap().insert(key("b"), md5("2"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
     });
-    assert_eq!(changed, ok_names(&["b"]));
+    assert_eq!(changed, ok_with_data_ids(&["b"]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,7 +18,7 @@ use super::ConfigWatch;
 use domain::config::ClientLabels;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
-use engine::push::{ConfigPush, NewClient, Outbox};
+use engine::push::{ConfigPush, ClientWithoutListeners, Outbox};
 
 /// Prefix of the client version string that identifies the Rust SDK.
 const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
@@ -53,7 +53,7 @@ pub struct ListenerInfo<'a> {
 impl ListenerInfo<'_> {
     /// True if the client may listen to configs without sending a listen request for them for a while after
     /// it has connected.
-    pub fn reports_configs_late(&self) -> bool {
+    pub fn delays_listen_requests(&self) -> bool {
         self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
     }
 
@@ -72,14 +72,14 @@ pub(super) struct UnreportedListens {
     /// Time by which the client will have sent listen requests for all its configs.
     until: Instant,
     /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
-    subscription: Mutex<Option<NewClient>>,
+    subscription: Mutex<Option<ClientWithoutListeners>>,
 }
 
 impl UnreportedListens {
     /// Starts tracking unreported configs; `None` for a client that reports its configs as soon as it
     /// connects.
     pub(super) fn for_client(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
-        who.reports_configs_late().then(|| UnreportedListens {
+        who.delays_listen_requests().then(|| UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
             spelling: who.namespace.into(),
             until: clock::now() + REPORT_DEADLINE,
@@ -89,7 +89,7 @@ impl UnreportedListens {
 
     /// The namespace ID, as the client sent it, for a speculative notification about this config. `None` if
     /// it cannot listen to this config, or has reported all its configs by now.
-    pub(super) fn namespace_spelling(&self, key: &ConfigKey) -> Option<&str> {
+    pub(super) fn client_namespace_id(&self, key: &ConfigKey) -> Option<&str> {
         let may_listen = self.is_in_client_namespace(key) && clock::now() < self.until;
         may_listen.then_some(&*self.spelling)
     }
@@ -112,7 +112,7 @@ impl UnreportedListens {
 /// Config changes that are pushed speculatively, because the client's listen requests are not known yet.
 #[derive(Debug)]
 pub(super) struct SpeculativeChanges {
-    subscription: NewClient,
+    subscription: ClientWithoutListeners,
     until: Instant,
     /// Number of speculative notifications that may still be sent.
     remaining: usize,
@@ -149,7 +149,7 @@ pub(super) fn enqueue_speculative(
     let mut inner = watch.lock_state();
     for key in changed {
         if inner.watched_mut(&key).is_none() {
-            outbox.mark_pending(key, now);
+            outbox.enqueue(key, now);
         }
     }
 }

@@ -56,13 +56,13 @@ async fn send_listen_request(
         .collect())
 }
 
-fn ok_names(names: &[&str]) -> Result<Vec<String>> {
+fn ok_with_data_ids(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
 /// A client that records what it receives and acknowledges as the test directs.
 #[derive(Default)]
-struct Client {
+struct FakeClient {
     /// Received notifications: seconds since the start, Data ID, and namespace ID as sent.
     notified: Mutex<Vec<(u64, String, String)>>,
     /// Acknowledgements that were not sent yet.
@@ -75,7 +75,7 @@ struct Client {
     counts: metrics::PushOutcomeCounters,
 }
 
-impl Client {
+impl FakeClient {
     fn notified_data_ids(&self) -> Vec<String> {
         let notified = std::mem::take(&mut *self.notified.lock().unwrap());
         notified.into_iter().map(|(_, name, _)| name).collect()
@@ -88,7 +88,7 @@ impl Client {
     }
 }
 
-impl ConfigPusher for Client {
+impl ConfigPusher for FakeClient {
     fn may_notify(&self, key: &ConfigKey) -> bool {
         !key.data_id().starts_with("secret")
     }
@@ -133,7 +133,7 @@ thread_local! {
 async fn run_with_pusher<R>(
     node: &Arc<ScriptedNode>,
     watch: &ConfigWatch,
-    client: &Client,
+    client: &FakeClient,
     script: impl Future<Output = R>,
 ) -> R {
     START.with(|start| start.set(Some(clock::now())));
@@ -145,28 +145,28 @@ async fn run_with_pusher<R>(
     }
 }
 
-async fn settle() {
+async fn wait_for_notification_delay() {
     tokio::time::sleep(POST_RESPONSE_DELAY + Duration::from_millis(10)).await;
 }
 
 #[tokio::test(start_paused = true)]
 async fn listen_returns_changes_in_order_and_later_changes_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")];
         assert_eq!(
             send_listen_request(&node, &watch, &has).await,
-            ok_names(&["c", "gone", "b"])
+            ok_with_data_ids(&["c", "gone", "b"])
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
         node.publish("a", "2");
         node.publish("other", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         node.publish("never", "1");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["never"]);
     })
     .await;
@@ -176,14 +176,14 @@ async fn listen_returns_changes_in_order_and_later_changes_notify() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     *node.after_next_read.lock().unwrap() = Some(("a", "2"));
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
     })
     .await;
@@ -194,20 +194,20 @@ async fn change_right_after_comparison_notifies() {
 #[tokio::test(start_paused = true)]
 async fn revert_to_last_reported_content_notifies() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         for content in ["2", "1", "2"] {
             node.publish("a", content);
-            settle().await;
+            wait_for_notification_delay().await;
             assert_eq!(client.notified_data_ids(), ["a"], "{content}");
         }
         node.publish("a", "1");
         node.publish("a", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(
             client.notified_data_ids(),
             ["a"],
@@ -222,7 +222,7 @@ async fn revert_to_last_reported_content_notifies() {
 #[tokio::test(start_paused = true)]
 async fn lagging_node_does_not_notify_until_caught_up() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     node.leader.send_replace(false);
     *node.lag.lock().unwrap() = vec![("a", "2"), ("a", "3")];
     run_with_pusher(&node, &watch, &client, async {
@@ -230,7 +230,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
         // than the client's.
         assert_eq!(
             send_listen_request(&node, &watch, &[("b", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         let late = send_listen_request(&node, &watch, &[("a", "3")]).await;
         assert!(matches!(late, Err(Error::Unavailable(_))), "{late:?}");
@@ -247,22 +247,22 @@ async fn lagging_node_does_not_notify_until_caught_up() {
         assert_eq!(notified, ["a", "b"]);
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "3")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         let rounds = *node.rounds.lock().unwrap();
         node.publish("a", "4");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "3")]).await,
-            ok_names(&["a"])
+            ok_with_data_ids(&["a"])
         );
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "4")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         node.publish("a", "5");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
             *node.rounds.lock().unwrap(),
@@ -271,7 +271,7 @@ async fn lagging_node_does_not_notify_until_caught_up() {
         );
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "6")]).await,
-            ok_names(&["a"])
+            ok_with_data_ids(&["a"])
         );
         assert_eq!(
             *node.rounds.lock().unwrap(),
@@ -286,26 +286,26 @@ async fn lagging_node_does_not_notify_until_caught_up() {
 #[tokio::test(start_paused = true)]
 async fn notifications_wait_for_listen_response() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         node.publish("a", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         node.leader.send_replace(false);
         let listening = async {
             assert_eq!(
                 send_listen_request(&node, &watch, &[("b", "0")]).await,
-                ok_names(&["b"]),
+                ok_with_data_ids(&["b"]),
                 "what came meanwhile is in the answer"
             );
             assert_eq!(client.notified_data_ids(), [""; 0], "nothing before the answer");
         };
         tokio::join!(listening, async {
-            settle().await;
+            wait_for_notification_delay().await;
             node.publish("b", "2");
             tokio::time::sleep(Duration::from_secs(1)).await;
             node.leader.send_replace(true);
@@ -321,11 +321,11 @@ async fn notifications_wait_for_listen_response() {
 #[tokio::test(start_paused = true)]
 async fn notification_right_after_listen_response_is_delayed() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "0")]).await,
-            ok_names(&["a"])
+            ok_with_data_ids(&["a"])
         );
         node.publish("a", "2");
         tokio::time::sleep(POST_RESPONSE_DELAY - Duration::from_millis(2)).await;
@@ -348,28 +348,28 @@ async fn notification_right_after_listen_response_is_delayed() {
 async fn burst_is_coalesced_and_last_change_notifies() {
     let node = ScriptedNode::new(&[("a", "0"), ("b", "0")]);
     let watch = open_test_watch(&node, "ip");
-    let client = Client {
+    let client = FakeClient {
         slow: true,
-        ..Client::default()
+        ..FakeClient::default()
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "0"), ("b", "0")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         for content in 1..=1_000 {
             node.publish("a", &content.to_string());
             node.publish("b", &content.to_string());
             if content % 100 == 0 {
-                settle().await;
+                wait_for_notification_delay().await;
             }
         }
         assert_eq!(client.notified_data_ids(), ["a", "b"], "one outstanding for each");
         client.release_acks();
-        settle().await;
+        wait_for_notification_delay().await;
         let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         assert_eq!(notified, ["a", "b"], "the last change");
         client.release_acks();
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
         assert_eq!(client.outstanding_max.load(Relaxed), 2);
     })
@@ -380,21 +380,21 @@ async fn burst_is_coalesced_and_last_change_notifies() {
 async fn unacknowledged_notification_does_not_block_other_configs() {
     let node = ScriptedNode::new(&[("deaf", "0"), ("b", "0")]);
     let watch = open_test_watch(&node, "ip");
-    let client = Client {
+    let client = FakeClient {
         never_acked: vec!["deaf"],
-        ..Client::default()
+        ..FakeClient::default()
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("deaf", "0"), ("b", "0")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         node.publish("deaf", "1");
         for content in ["1", "2", "3"] {
             node.publish("b", content);
-            settle().await;
+            wait_for_notification_delay().await;
         }
         assert_eq!(
             send_listen_request(&node, &watch, &[("b", "3")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         tokio::time::sleep(Duration::from_secs(40)).await;
         let mut notified: BTreeMap<String, Vec<u64>> = BTreeMap::new();
@@ -422,14 +422,14 @@ async fn unacknowledged_notification_does_not_block_other_configs() {
 async fn unresponsive_client_is_dropped_after_fifty_retries() {
     let node = ScriptedNode::new(&[("deaf", "0")]);
     let watch = open_test_watch(&node, "ip");
-    let client = Client {
+    let client = FakeClient {
         never_acked: vec!["deaf"],
-        ..Client::default()
+        ..FakeClient::default()
     };
     START.with(|start| start.set(Some(clock::now())));
     assert_eq!(
         send_listen_request(&node, &watch, &[("deaf", "0")]).await,
-        ok_names(&[])
+        ok_with_data_ids(&[])
     );
     node.publish("deaf", "1");
     tokio::select! {
@@ -449,7 +449,7 @@ async fn notifications_echo_client_namespace_id() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let spellings = [None, Some(""), Some("public"), Some("PUBLIC"), Some("null")];
     for spelling in spellings {
-        let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+        let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
         run_with_pusher(&node, &watch, &client, async {
             let name = RawConfigName {
                 namespace: spelling,
@@ -463,9 +463,9 @@ async fn notifications_echo_client_namespace_id() {
             assert_eq!(changed, [entry()], "all of them are the default namespace");
             assert_eq!(changed[0].namespace(), spelling);
             node.publish("a", "2");
-            settle().await;
+            wait_for_notification_delay().await;
             node.publish("a", "1");
-            settle().await;
+            wait_for_notification_delay().await;
             let notified = client.notified.lock().unwrap();
             let spelling = spelling.unwrap_or_default().to_owned();
             assert_eq!(notified[0], (0, "a".to_owned(), spelling));
@@ -477,13 +477,13 @@ async fn notifications_echo_client_namespace_id() {
 #[tokio::test(start_paused = true)]
 async fn watches_end_on_unlisten_and_disconnect() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         assert_eq!(
             send_listen_request(&node, &watch, &has).await,
-            ok_names(&[]),
+            ok_with_data_ids(&[]),
             "again"
         );
         assert_eq!((node.push.watch_counts(), watch.len()), ((1, 2, 2), 2));
@@ -491,11 +491,11 @@ async fn watches_end_on_unlisten_and_disconnect() {
         assert_eq!((node.push.watch_counts(), watch.len()), ((1, 1, 1), 1));
         node.publish("a", "2");
         node.publish("b", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["b"]);
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&["a"]),
+            ok_with_data_ids(&["a"]),
             "it may come back"
         );
         assert!(!watch.is_empty());
@@ -508,19 +508,19 @@ async fn watches_end_on_unlisten_and_disconnect() {
 #[tokio::test(start_paused = true)]
 async fn snapshot_install_notifies_possibly_stale_configs() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1"), ("c", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         node.publish("c", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["c"]);
         node.state.lock().unwrap().insert(key("b"), md5("2"));
         // The reported version of `c` is current again, but the client was notified in the meantime and may have read
         // another.
         node.state.lock().unwrap().insert(key("c"), md5("1"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
-        settle().await;
+        wait_for_notification_delay().await;
         let mut notified = client.notified_data_ids();
         notified.sort_unstable();
         assert_eq!(notified, ["b", "c"]);
@@ -533,9 +533,9 @@ async fn ten_thousand_keys_in_one_request() {
     let all: Vec<String> = (0..10_000).map(|n| format!("d{n}")).collect();
     let configs: Vec<(&str, &str)> = all.iter().map(|name| (name.as_str(), "1")).collect();
     let node = ScriptedNode::new(&configs);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &configs).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &configs).await, ok_with_data_ids(&[]));
         assert_eq!(node.push.watch_counts(), (1, 10_000, 10_000));
         let old: Vec<_> = configs.iter().map(|(name, _)| (*name, "0")).collect();
         let changed = send_listen_request(&node, &watch, &old).await.expect("a leader");
@@ -578,7 +578,7 @@ async fn connection_can_switch_configs_indefinitely() {
     watch.unlisten(keys.iter());
     assert_eq!(
         send_listen_request(&node, &watch, &[("more", "")]).await,
-        ok_names(&[])
+        ok_with_data_ids(&[])
     );
 }
 
@@ -597,9 +597,9 @@ async fn client_converges_monotonically_under_any_timing() {
         };
         let node = ScriptedNode::new(&[("a", "0")]);
         let watch = open_test_watch(&node, "ip");
-        let client = Client {
+        let client = FakeClient {
             slow: true,
-            ..Client::default()
+            ..FakeClient::default()
         };
         let lifetime = Duration::from_secs(20);
         let (publish_pause, listen_pause) = (next(5) + 1, next(7) + 1);
@@ -625,7 +625,7 @@ async fn client_converges_monotonically_under_any_timing() {
                 }
                 client.release_acks();
                 let changed = send_listen_request(&node, &watch, &[("a", &has.to_string())]).await;
-                if changed != ok_names(&[]) {
+                if changed != ok_with_data_ids(&[]) {
                     let reads = node.current_md5("a");
                     let read = versions.iter().position(|version| Some(*version) == reads);
                     let read = read.expect("a version");
@@ -642,22 +642,22 @@ async fn client_converges_monotonically_under_any_timing() {
 /// A beta version is published for one of many clients. Only the one that sees it is notified.
 #[tokio::test(start_paused = true)]
 async fn gray_version_notifies_only_matching_clients() {
-    use domain::config::change::{ChangeIds, VersionsAfter, VersionsBefore, publish};
+    use domain::config::change::{ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange, publish};
     use domain::config::{Authorship, ConfigId, HistoryId, Publish, VersionSelector};
     let variant = Publish {
         version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("a"), "beta", Authorship::default())
     };
-    let before = VersionsBefore {
+    let before = VersionsBeforeChange {
         formal: None,
         grays: &GrayVersions::default(),
         stores_all_attributes: true,
     };
-    let numbers = ChangeIds {
+    let numbers = ConfigAndHistoryIds {
         config: ConfigId(1),
         history: HistoryId(1),
     };
-    let Ok(VersionsAfter::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
+    let Ok(VersionsAfterChange::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
         panic!("no variant");
     };
     let versions = |formal: &str, grays: &GrayVersions| ConfigVersionMd5s {
@@ -674,11 +674,11 @@ async fn gray_version_notifies_only_matching_clients() {
     for (before, after, expected) in cases {
         let node = ScriptedNode::new(&[("a", "1")]);
         for (ip, expected) in ["10.0.0.1", "10.0.0.2"].iter().zip(expected) {
-            let (watch, client) = (open_test_watch(&node, ip), Client::default());
+            let (watch, client) = (open_test_watch(&node, ip), FakeClient::default());
             run_with_pusher(&node, &watch, &client, async {
                 assert_eq!(
                     send_listen_request(&node, &watch, &[("a", "1")]).await,
-                    ok_names(&[])
+                    ok_with_data_ids(&[])
                 );
                 node.push.on_change(vec![Event::ConfigChanged {
                     key: key("a"),
@@ -686,7 +686,7 @@ async fn gray_version_notifies_only_matching_clients() {
                     before: before.clone(),
                     after: after.clone(),
                 }]);
-                settle().await;
+                wait_for_notification_delay().await;
                 assert_eq!(
                     client.notified_data_ids().len(),
                     usize::from(expected),

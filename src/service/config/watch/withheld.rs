@@ -5,7 +5,7 @@
 //! So this node tracks it, and notifies the client as soon as the permission is granted.
 
 use super::{ConfigWatch, ConfigWatchState, WATCHED_CONFIGS_MAX};
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::base::read_index::ReadPoint;
 use crate::service::config::Configs;
 use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
@@ -16,7 +16,7 @@ use engine::push::TooManyWatches;
 
 /// A config that the client may not read.
 #[derive(Debug)]
-pub(super) struct WithheldConfig {
+pub(super) struct DeniedConfig {
     /// The version that the client has.
     seen: ClientConfigVersion,
     spelling: ClientNamespaceSpelling,
@@ -28,7 +28,7 @@ impl Configs {
         &self,
         watch: &ConfigWatch,
         may_read: &mut dyn FnMut(&ConfigKey) -> bool,
-    ) -> PermissionReview {
+    ) -> PermissionRecheckCounts {
         recheck_permissions(self, watch, may_read)
     }
 }
@@ -37,19 +37,19 @@ pub(super) fn recheck_permissions(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     may_read: &mut dyn FnMut(&ConfigKey) -> bool,
-) -> PermissionReview {
+) -> PermissionRecheckCounts {
     let asked = truth.moment();
-    let mut reviewed = PermissionReview::default();
+    let mut reviewed = PermissionRecheckCounts::default();
     let mut lost = watch.keys();
     lost.retain(|key| !may_read(key));
     let mut gained: Vec<_> = watch.lock_state().withheld.keys().cloned().collect();
     gained.retain(|key| may_read(key));
     // The lock is taken for each config separately, because notifications must not wait for all of them.
     for key in &lost {
-        reviewed.suspended += usize::from(watch.lock_state().withhold(key));
+        reviewed.suspended += usize::from(watch.lock_state().suspend_watch(key));
     }
     for key in gained {
-        reviewed.resumed += usize::from(watch.lock_state().resume(truth, key, asked));
+        reviewed.resumed += usize::from(watch.lock_state().resume_watch(truth, key, asked));
     }
     reviewed.withheld = watch.lock_state().withheld.len();
     reviewed
@@ -60,7 +60,7 @@ impl ConfigWatch {
     ///
     /// # Errors
     /// There are too many watches.
-    pub fn withhold(&self, entries: Vec<ListenedConfig>) -> Result<(), TooManyWatches> {
+    pub fn record_denied_configs(&self, entries: Vec<ListenedConfig>) -> Result<(), TooManyWatches> {
         for entry in entries {
             let mut inner = self.lock_state();
             inner.remove(&entry.key);
@@ -68,7 +68,7 @@ impl ConfigWatch {
                 return Err(TooManyWatches);
             }
             let ListenedConfig { key, seen, spelling } = entry;
-            inner.withheld.insert(key, WithheldConfig { seen, spelling });
+            inner.withheld.insert(key, DeniedConfig { seen, spelling });
         }
         Ok(())
     }
@@ -76,7 +76,7 @@ impl ConfigWatch {
 
 impl ConfigWatchState {
     /// Stops notifications of a config. Returns false if the client does not listen to it any more.
-    fn withhold(&mut self, key: &ConfigKey) -> bool {
+    fn suspend_watch(&mut self, key: &ConfigKey) -> bool {
         let Some(slot) = self.by_key.get(key).copied() else {
             return false;
         };
@@ -87,7 +87,7 @@ impl ConfigWatchState {
         let Some(watched) = self.watched_mut(key) else {
             return false;
         };
-        let withheld = WithheldConfig {
+        let withheld = DeniedConfig {
             // After a notification, the client's config version is unknown.
             seen: if watched.was_notified {
                 ClientConfigVersion::Other
@@ -102,16 +102,16 @@ impl ConfigWatchState {
     }
 
     /// Resumes notifications for a config, and notifies immediately if the client's version differs.
-    fn resume(&mut self, truth: &impl ConfigStateSource, key: ConfigKey, asked: ReadPoint) -> bool {
+    fn resume_watch(&mut self, truth: &impl ConfigStateSource, key: ConfigKey, asked: ReadPoint) -> bool {
         let Some(withheld) = self.withheld.remove(&key) else {
             return false;
         };
-        let WithheldConfig { seen, spelling } = withheld;
+        let DeniedConfig { seen, spelling } = withheld;
         let mut entry = ListenedConfig { key, seen, spelling };
         if self.upsert_watch(truth, &mut entry, asked).is_err() {
             // This node has too many watches. The next check of the permissions tries again.
             let ListenedConfig { key, seen, spelling } = entry;
-            self.withheld.insert(key, WithheldConfig { seen, spelling });
+            self.withheld.insert(key, DeniedConfig { seen, spelling });
             return false;
         }
         if !self.client_is_current(truth, &entry)

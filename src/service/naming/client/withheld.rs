@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::{MutexGuard, PoisonError};
 
 use super::{NamingClient, SUBSCRIPTIONS_PER_CONNECTION_MAX};
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 
@@ -31,8 +31,8 @@ impl NamingClient {
     }
 
     /// Checks for each subscription whether the client may read the service.
-    pub fn recheck_permissions(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionReview {
-        let mut reviewed = PermissionReview::default();
+    pub fn recheck_permissions(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionRecheckCounts {
+        let mut reviewed = PermissionRecheckCounts::default();
         for service in self.subscribed_services() {
             if !may_read(&service)
                 && let Some(filter) = self.take_subscription(&service)

@@ -8,11 +8,11 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::*;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Filter, Instance, Origin, Registry, StampClock};
-use engine::discovery::{Discovery, DiscoveryParts, ResponseFormat};
+use domain::naming::{Filter, Instance, Origin, Registry, TimestampClock};
+use engine::discovery::{Discovery, DiscoveryParams, ResponseFormat};
 use engine::push::{NamingClientInfo, NamingPush, STORM_DELAY_MAX};
 use engine::shutdown::Shutdown;
 
@@ -49,7 +49,7 @@ impl TestNode {
     fn start_in_directory(dir: TempDir) -> TestNode {
         let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
-        let discovery = Discovery::open(DiscoveryParts {
+        let discovery = Discovery::open(DiscoveryParams {
             capacity: Arc::default(),
             node: 1,
             data_dir: dir.path().to_owned(),
@@ -92,16 +92,16 @@ impl TestNode {
     }
 
     /// Connects a client and starts its push loop.
-    fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
+    fn connect_with_push_loop(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
         let (client, pusher) = (self.client(id), FakePusher::default());
         let (own, carried) = (Arc::clone(&client), pusher.clone());
         drop(tokio::spawn(async move {
-            serve(&own, &carried, &AtomicU64::new(0), || true).await;
+            run_push_loop(&own, &carried, &AtomicU64::new(0), || true).await;
         }));
         (client, pusher)
     }
 
-    fn ports(&self) -> Vec<u16> {
+    fn instance_ports(&self) -> Vec<u16> {
         ports(
             &self
                 .discovery
@@ -198,7 +198,7 @@ async fn subscriber_is_notified_only_of_changes() {
     publisher
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
-    let (subscriber, pusher) = world.connect_served_client("s");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
     let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
     assert_eq!(ports(&response.into_bytes()), [1]);
@@ -218,16 +218,16 @@ async fn subscriber_is_notified_only_of_changes() {
     publisher.on_disconnect();
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn denied_subscription_resumes_once_permitted() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    let counts = |reviewed: PermissionReview| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
+    let counts = |reviewed: PermissionRecheckCounts| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
@@ -261,7 +261,7 @@ async fn denied_subscription_resumes_once_permitted() {
 #[tokio::test(start_paused = true)]
 async fn push_waits_for_subscribe_response() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher
@@ -278,7 +278,7 @@ async fn burst_is_coalesced_into_few_pushes() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
     let subscribers: Vec<_> = (0..50)
-        .map(|number| world.connect_served_client(&number.to_string()))
+        .map(|number| world.connect_with_push_loop(&number.to_string()))
         .collect();
     for (subscriber, pusher) in &subscribers {
         pusher.set_ack_delay(Some(MILLISECOND));
@@ -305,8 +305,8 @@ async fn burst_is_coalesced_into_few_pushes() {
 async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    let (slow, slow_pusher) = world.connect_served_client("slow");
-    let (fast, fast_pusher) = world.connect_served_client("fast");
+    let (slow, slow_pusher) = world.connect_with_push_loop("slow");
+    let (fast, fast_pusher) = world.connect_with_push_loop("fast");
     fast_pusher.set_ack_delay(Some(MILLISECOND));
     for client in [&slow, &fast] {
         client.subscribe(&service(), Filter::default()).expect("room");
@@ -329,7 +329,7 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
 #[tokio::test(start_paused = true)]
 async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(20 * SECOND));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
         let services = (0..5).map(|number| {
@@ -377,7 +377,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
     }
     world.running.abort();
     let world = TestNode::start_in_directory(world.dir);
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher
@@ -396,7 +396,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
 /// Another node, which has received all changes of this one, deregisters the instance.
 fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
-    let mut other = Registry::new(origin, StampClock::new(1, 0));
+    let mut other = Registry::new(origin, TimestampClock::new(1, 0));
     world.discovery.update(|registry, now_ms| {
         let (floor, all) = (Default::default(), usize::MAX);
         let batch = registry.change_batch(floor, all).expect("everything");
@@ -410,28 +410,28 @@ fn deregister_on_other_node(world: &TestNode, node: u64) {
 #[tokio::test(start_paused = true)]
 async fn only_live_clients_are_reregistered() {
     let world = TestNode::new().await;
-    let (publisher, pusher) = world.connect_served_client("p");
+    let (publisher, pusher) = world.connect_with_push_loop("p");
     publisher
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
     deregister_on_other_node(&world, 2);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (1, vec![])
     );
     pusher.with_log(|carried| carried.is_alive = true);
     tokio::time::sleep(SECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (2, vec![1])
     );
     deregister_on_other_node(&world, 3);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (3, vec![1])
     );
 }
@@ -439,12 +439,12 @@ async fn only_live_clients_are_reregistered() {
 #[tokio::test(start_paused = true)]
 async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
-    let ((old, pusher), new) = (world.connect_served_client("old"), world.client("new"));
+    let ((old, pusher), new) = (world.connect_with_push_loop("old"), world.client("new"));
     pusher.with_log(|carried| carried.is_alive = true);
     old.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.deregister(&service(), instance_on_port(1).0);
-    assert_eq!(world.ports(), [1], "not even for a moment");
+    assert_eq!(world.instance_ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
         pusher.with_log(|carried| carried.probe_count),
@@ -452,7 +452,7 @@ async fn owners_of_shared_instance_are_independent() {
         "it may be dead"
     );
     old.on_disconnect();
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -464,7 +464,7 @@ async fn stopping_node_removes_no_instances() {
         .expect("room");
     world.stopping.begin();
     publisher.on_disconnect();
-    assert_eq!(world.ports(), [1]);
+    assert_eq!(world.instance_ports(), [1]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -474,9 +474,9 @@ async fn exceeded_limits_are_reported_without_side_effects() {
     let many = |count: u16| (1..=count).map(instance_on_port).collect::<Vec<_>>();
     let too_many = client.register(&service(), many(10_001));
     assert!(matches!(too_many, Err(engine::error::Error::Invalid(_))));
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     client.register(&service(), many(10_000)).expect("room");
-    assert_eq!(world.ports().len(), 10_000);
+    assert_eq!(world.instance_ports().len(), 10_000);
 }
 
 /// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber eventually has the
@@ -494,7 +494,7 @@ async fn all_subscribers_converge_to_current_list() {
         let world = TestNode::new().await;
         let publishers: Vec<_> = (0..3).map(|number| world.client(&format!("p{number}"))).collect();
         let subscribers: Vec<_> = (0..3)
-            .map(|number| world.connect_served_client(&format!("s{number}")))
+            .map(|number| world.connect_with_push_loop(&format!("s{number}")))
             .collect();
         let mut known: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
         for _ in 0..200 {
@@ -528,7 +528,7 @@ async fn all_subscribers_converge_to_current_list() {
         for (who, (client, pusher)) in subscribers.iter().enumerate() {
             let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
             if client.subscription_count() == 1 {
-                assert_eq!(last, Some(world.ports()), "seed {seed}, subscriber {who}");
+                assert_eq!(last, Some(world.instance_ports()), "seed {seed}, subscriber {who}");
             }
         }
     }
@@ -538,7 +538,7 @@ async fn all_subscribers_converge_to_current_list() {
 async fn pushes_are_batched_only_during_a_subscription_storm() {
     let node = TestNode::new().await;
     let (publisher, fleet) = (node.client("publisher"), node.client("fleet"));
-    let (subscriber, pusher) = node.connect_served_client("subscriber");
+    let (subscriber, pusher) = node.connect_with_push_loop("subscriber");
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).unwrap();
     tokio::time::sleep(SECOND).await;

@@ -9,12 +9,12 @@ use support::process::Node;
 /// Logs in and returns the token.
 pub(super) fn login(node: &Node, administrator: &Value) -> String {
     let word = |place: usize| administrator[place].as_str().expect("a name and a password");
-    let target = login_target(word(0), word(1));
+    let target = login_request_path(word(0), word(1));
     let response = body_as_json(&node.send_request("POST", &target).body);
     response["accessToken"].as_str().expect("a token").to_owned()
 }
 
-fn login_target(user: &str, password: &str) -> String {
+fn login_request_path(user: &str, password: &str) -> String {
     format!("/nacos/v1/auth/users/login?username={user}&password={password}")
 }
 
@@ -56,7 +56,7 @@ pub(super) fn collect_responses(node: &Node, token: &str, api_token: &Value) -> 
         );
     }
     for number in 0..3 {
-        let target = login_target(&format!("user{number}"), &format!("Long-enough-{number}"));
+        let target = login_request_path(&format!("user{number}"), &format!("Long-enough-{number}"));
         let status = node.send_request("POST", &target).status;
         responses.insert(format!("login {number}"), json!([status, null, null]));
     }

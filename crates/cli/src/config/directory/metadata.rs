@@ -58,7 +58,7 @@ impl MetadataFile {
         };
         let attributes = attributes.to_stored_attributes(data_id);
         let before = self.configs.get(&path).map_or(&plain, |about| &about.attributes);
-        let differences = client::Attributes::from(&attributes).differences(&before.into());
+        let differences = client::Attributes::from(&attributes).differing_attribute_names(&before.into());
         if attributes == plain {
             self.configs.remove(&path);
         } else if !differences.is_empty() {

@@ -22,7 +22,7 @@ struct ReleaseBatch<'a> {
 }
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
-fn batch_with_space<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
+fn current_or_new_batch<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
     let has_room = |part: &ReleaseBatch<'_>| {
         part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
     };
@@ -41,12 +41,12 @@ impl PublishPlan {
         let new = self.new.iter().map(|it| (it, None));
         let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.current)));
         for one in new.chain(changed) {
-            batch_with_space(&mut parts, one.0.content.len())
+            current_or_new_batch(&mut parts, one.0.content.len())
                 .published
                 .push(one);
         }
         for one in &self.deleted {
-            batch_with_space(&mut parts, 0).deleted.push(one);
+            current_or_new_batch(&mut parts, 0).deleted.push(one);
         }
         parts
     }
@@ -58,7 +58,7 @@ impl PublishPlan {
 
     /// Applies the changes, in several batches with one release ID if there are many. Returns `None` without changing
     /// anything if the server does not support this.
-    pub(super) async fn release(
+    pub(super) async fn publish_in_batches(
         &self,
         context: &mut Context,
         namespace: &str,
@@ -146,7 +146,7 @@ impl ReleaseBatch<'_> {
         let changes: Vec<_> = published.chain(deleted).collect();
         let released = context
             .client
-            .release(namespace, &changes, message, route)
+            .publish_release(namespace, &changes, message, route)
             .await?;
         if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
             return Ok(released);

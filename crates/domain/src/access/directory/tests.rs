@@ -3,7 +3,7 @@
 use super::*;
 use crate::access::resource::Kind;
 
-fn hash(text: &str) -> PasswordHash {
+fn test_password_hash(text: &str) -> PasswordHash {
     PasswordHash::from_stored_hash(text)
 }
 
@@ -21,7 +21,7 @@ fn directory_with_administrator() -> Directory {
     let mut directory = Directory::default();
     let begin = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     };
     assert_eq!(apply_edit(&mut directory, 1, begin), Ok(3));
     directory
@@ -30,7 +30,7 @@ fn directory_with_administrator() -> Directory {
 fn create_user_edit(user: &str) -> DirectoryEdit {
     DirectoryEdit::CreateUser {
         user: user.into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     }
 }
 
@@ -56,7 +56,7 @@ fn first_administrator_is_created_only_once() {
     assert!(directory.is_initialized() && directory.is_administrator("nacos"));
     let again = DirectoryEdit::CreateFirstAdmin {
         user: "other".into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     };
     assert_eq!(
         apply_edit(&mut directory, 2, again),
@@ -174,7 +174,7 @@ fn password_change_revokes_tokens_unless_kept() {
     apply_edit(&mut directory, 5, create_user_edit("bob")).unwrap();
     let set = |keep_tokens| DirectoryEdit::SetPassword {
         user: "bob".into(),
-        password: hash("y"),
+        password: test_password_hash("y"),
         keep_tokens,
     };
     apply_edit(&mut directory, 7, set(true)).unwrap();
@@ -214,12 +214,12 @@ fn replaying_changes_rebuilds_user_directory() {
             let wanted = match next(8) {
                 0 => DirectoryEdit::CreateFirstAdmin {
                     user: user.into(),
-                    password: hash("x"),
+                    password: test_password_hash("x"),
                 },
                 1 => create_user_edit(&user),
                 2 => DirectoryEdit::SetPassword {
                     user: user.into(),
-                    password: hash("z"),
+                    password: test_password_hash("z"),
                     keep_tokens: next(2) == 0,
                 },
                 3 => DirectoryEdit::DeleteUser(user.into()),
@@ -241,7 +241,7 @@ fn replaying_changes_rebuilds_user_directory() {
             }
             assert_eq!(directory, again);
             let administrators = directory
-                .bindings()
+                .role_bindings()
                 .filter(|(role, _)| *role == ADMINISTRATOR_ROLE)
                 .count();
             assert!(

@@ -33,7 +33,7 @@ fn account(id: &str) -> Account {
     }
 }
 
-fn login(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
+fn external_login_edit(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
     DirectoryEdit::ExternalLogin(ExternalLogin {
         user: user.into(),
         external: ExternalUser {
@@ -46,7 +46,7 @@ fn login(user: &str, id: &str, roles: &[&str]) -> DirectoryEdit {
     })
 }
 
-fn roles<'d>(directory: &'d Directory, user: &'d str) -> Vec<&'d str> {
+fn role_names<'d>(directory: &'d Directory, user: &'d str) -> Vec<&'d str> {
     directory.user_roles(user).collect()
 }
 
@@ -54,7 +54,7 @@ fn roles<'d>(directory: &'d Directory, user: &'d str) -> Vec<&'d str> {
 fn login_keeps_user_and_replaces_mapped_roles() {
     let mut directory = directory_with_administrator();
     assert_eq!(
-        apply_edit(&mut directory, 2, &login("ann", "1", &["shop"])),
+        apply_edit(&mut directory, 2, &external_login_edit("ann", "1", &["shop"])),
         Ok(1)
     );
     assert_eq!(
@@ -65,17 +65,17 @@ fn login_keeps_user_and_replaces_mapped_roles() {
     assert_eq!(directory.login_source("nacos"), None);
     // A repeated login writes nothing, even if the account was renamed at the source.
     assert_eq!(
-        apply_edit(&mut directory, 3, &login("anna", "1", &["shop"])),
+        apply_edit(&mut directory, 3, &external_login_edit("anna", "1", &["shop"])),
         Ok(0)
     );
     assert_eq!(
-        apply_edit(&mut directory, 4, &login("anna", "1", &[ADMINISTRATOR_ROLE])),
+        apply_edit(&mut directory, 4, &external_login_edit("anna", "1", &[ADMINISTRATOR_ROLE])),
         Ok(1)
     );
-    assert_eq!(roles(&directory, "ann"), [ADMINISTRATOR_ROLE]);
+    assert_eq!(role_names(&directory, "ann"), [ADMINISTRATOR_ROLE]);
     assert!(directory.is_administrator("ann") && !directory.has_binding("ann", ADMINISTRATOR_ROLE));
-    assert_eq!(apply_edit(&mut directory, 5, &login("anna", "1", &[])), Ok(1));
-    assert!(roles(&directory, "ann").is_empty());
+    assert_eq!(apply_edit(&mut directory, 5, &external_login_edit("anna", "1", &[])), Ok(1));
+    assert!(role_names(&directory, "ann").is_empty());
     assert_eq!(
         apply_edit(&mut directory, 6, &DirectoryEdit::DeleteUser("ann".into())),
         Ok(1)
@@ -87,40 +87,40 @@ fn login_keeps_user_and_replaces_mapped_roles() {
 #[test]
 fn bound_and_mapped_roles_merge_without_duplicates() {
     let mut directory = directory_with_administrator();
-    apply_edit(&mut directory, 2, &login("ann", "1", &["dev", "shop"])).unwrap();
+    apply_edit(&mut directory, 2, &external_login_edit("ann", "1", &["dev", "shop"])).unwrap();
     let bind = |role: &str| DirectoryEdit::Bind {
         role: role.into(),
         user: "ann".into(),
     };
     apply_edit(&mut directory, 3, &bind("shop")).unwrap();
     apply_edit(&mut directory, 4, &bind("own")).unwrap();
-    assert_eq!(roles(&directory, "ann"), ["own", "shop", "dev"]);
-    apply_edit(&mut directory, 5, &login("ann", "1", &[])).unwrap();
-    assert_eq!(roles(&directory, "ann"), ["own", "shop"]);
+    assert_eq!(role_names(&directory, "ann"), ["own", "shop", "dev"]);
+    apply_edit(&mut directory, 5, &external_login_edit("ann", "1", &[])).unwrap();
+    assert_eq!(role_names(&directory, "ann"), ["own", "shop"]);
 }
 
 #[test]
 fn account_cannot_take_existing_user_name() {
     let mut directory = directory_with_administrator();
     let taken = Err(DirectoryError::NameTaken);
-    assert_eq!(apply_edit(&mut directory, 2, &login("nacos", "1", &[])), taken);
+    assert_eq!(apply_edit(&mut directory, 2, &external_login_edit("nacos", "1", &[])), taken);
     let create = DirectoryEdit::CreateUser {
         user: "Ann".into(),
         password: PasswordHash::from_stored_hash("x"),
     };
     apply_edit(&mut directory, 3, &create).unwrap();
-    assert_eq!(apply_edit(&mut directory, 4, &login("ann", "1", &[])), taken);
-    apply_edit(&mut directory, 5, &login("bob", "2", &[])).unwrap();
-    assert_eq!(apply_edit(&mut directory, 6, &login("bob", "3", &[])), taken);
+    assert_eq!(apply_edit(&mut directory, 4, &external_login_edit("ann", "1", &[])), taken);
+    apply_edit(&mut directory, 5, &external_login_edit("bob", "2", &[])).unwrap();
+    assert_eq!(apply_edit(&mut directory, 6, &external_login_edit("bob", "3", &[])), taken);
 }
 
 #[test]
 fn first_and_last_administrator_need_local_password() {
     let mut directory = Directory::default();
-    let early = apply_edit(&mut directory, 1, &login("ann", "1", &[ADMINISTRATOR_ROLE]));
+    let early = apply_edit(&mut directory, 1, &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE]));
     assert_eq!(early, Err(DirectoryError::NotInitialized));
     apply_edit(&mut directory, 2, &first_administrator_edit()).unwrap();
-    apply_edit(&mut directory, 3, &login("ann", "1", &[ADMINISTRATOR_ROLE])).unwrap();
+    apply_edit(&mut directory, 3, &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE])).unwrap();
     let last = Err(DirectoryError::LastAdministrator);
     let link = DirectoryEdit::Link {
         user: "nacos".into(),
@@ -169,8 +169,8 @@ fn password_and_external_account_are_exclusive() {
         (&PasswordHash::placeholder(), 3, 2)
     );
     assert_eq!(apply_edit(&mut directory, 4, &link), Err(DirectoryError::Exists));
-    apply_edit(&mut directory, 5, &login("other", "1", &["shop"])).unwrap();
-    assert_eq!(roles(&directory, "ann"), ["shop"]);
+    apply_edit(&mut directory, 5, &external_login_edit("other", "1", &["shop"])).unwrap();
+    assert_eq!(role_names(&directory, "ann"), ["shop"]);
 
     let password = DirectoryEdit::SetPassword {
         user: "ann".into(),
@@ -179,10 +179,10 @@ fn password_and_external_account_are_exclusive() {
     };
     apply_edit(&mut directory, 6, &password).unwrap();
     let user = directory.user("ann").unwrap();
-    assert!(user.external.is_none() && roles(&directory, "ann").is_empty());
+    assert!(user.external.is_none() && role_names(&directory, "ann").is_empty());
     assert_eq!(user.tokens_since, 6, "the tokens had the roles of the account");
     assert_eq!(
-        apply_edit(&mut directory, 7, &login("ann", "1", &[])),
+        apply_edit(&mut directory, 7, &external_login_edit("ann", "1", &[])),
         Err(DirectoryError::NameTaken)
     );
 }
@@ -190,14 +190,14 @@ fn password_and_external_account_are_exclusive() {
 #[test]
 fn locked_user_loses_tokens_and_cannot_log_in() {
     let mut directory = directory_with_administrator();
-    apply_edit(&mut directory, 2, &login("ann", "1", &[])).unwrap();
+    apply_edit(&mut directory, 2, &external_login_edit("ann", "1", &[])).unwrap();
     let lock = |locked| DirectoryEdit::LockUser {
         user: "ann".into(),
         locked,
     };
     assert_eq!(apply_edit(&mut directory, 3, &lock(true)), Ok(1));
     assert_eq!(apply_edit(&mut directory, 4, &lock(true)), Ok(0));
-    let again = apply_edit(&mut directory, 5, &login("ann", "1", &["shop"]));
+    let again = apply_edit(&mut directory, 5, &external_login_edit("ann", "1", &["shop"]));
     assert_eq!(again, Err(DirectoryError::Locked));
     apply_edit(&mut directory, 6, &lock(false)).unwrap();
     let user = directory.user("ann").unwrap();

@@ -61,7 +61,7 @@ impl McpServerSummary {
     }
 
     /// State of a version; `None` if there is no such version.
-    pub fn state(&self, version: &str) -> Option<State> {
+    pub fn version_state(&self, version: &str) -> Option<State> {
         if self.versions().any(|found| found == version) {
             return Some(State::Online);
         }
@@ -110,7 +110,7 @@ impl McpServerSummary {
 
     /// Adds a hidden version, or hides a published one.
     pub fn hide_version(&mut self, version: &str, state: State, now_ms: i64) {
-        self.remove_hidden(version);
+        self.remove_hidden_version(version);
         if !self.remove_version(version) {
             self.0
                 .retain(|name, _| name == "name" || !SHARED_FIELDS.contains(&name.as_str()));
@@ -127,7 +127,7 @@ impl McpServerSummary {
     }
 
     /// Removes a draft or offline version; does nothing for a published version.
-    pub fn remove_hidden(&mut self, version: &str) {
+    pub fn remove_hidden_version(&mut self, version: &str) {
         let Some(all) = self
             .0
             .get_mut(HIDDEN_VERSIONS_FIELD)
@@ -147,7 +147,7 @@ mod tests {
     use super::*;
     use crate::ai::Object;
 
-    fn server(version: &str) -> Object {
+    fn server_specification(version: &str) -> Object {
         let server =
             json!({"name": "weather", "frontProtocol": "mcp-sse", "versionDetail": {"version": version}});
         server.as_object().cloned().unwrap_or_default()
@@ -181,24 +181,24 @@ mod tests {
                 .unwrap_or_default(),
         );
         summary.hide_version("1.0.0", State::Draft, 0);
-        assert_eq!((summary.draft(), summary.latest()), (Some("1.0.0"), None));
+        assert_eq!((summary.draft(), summary.latest_version()), (Some("1.0.0"), None));
         assert_eq!((summary.name(), summary.versions().count()), ("weather", 0));
-        summary.release_version("7", &server("1.0.0"), false, 0);
-        assert_eq!((summary.draft(), summary.latest()), (None, Some("1.0.0")));
-        assert_eq!(summary.state("1.0.0"), Some(State::Online));
-        summary.release_version("7", &server("1.1.0"), true, 0);
+        summary.release_version("7", &server_specification("1.0.0"), false, 0);
+        assert_eq!((summary.draft(), summary.latest_version()), (None, Some("1.0.0")));
+        assert_eq!(summary.version_state("1.0.0"), Some(State::Online));
+        summary.release_version("7", &server_specification("1.1.0"), true, 0);
         summary.hide_version("1.1.0", State::Offline, 0);
         let states: Vec<_> = summary.version_states().collect();
         assert_eq!(states, [("1.1.0", State::Offline), ("1.0.0", State::Online)]);
-        assert_eq!(summary.latest(), Some("1.0.0"));
-        assert_eq!(summary.state("1.1.0"), Some(State::Offline));
+        assert_eq!(summary.latest_version(), Some("1.0.0"));
+        assert_eq!(summary.version_state("1.1.0"), Some(State::Offline));
         summary.hide_version("1.0.0", State::Offline, 0);
-        assert_eq!(summary.latest(), None);
+        assert_eq!(summary.latest_version(), None);
         assert!(
             !summary.0.contains_key("frontProtocol"),
             "gateways would follow it"
         );
-        summary.remove_hidden("1.0.0");
-        assert_eq!(summary.state("1.0.0"), None);
+        summary.remove_hidden_version("1.0.0");
+        assert_eq!(summary.version_state("1.0.0"), None);
     }
 }

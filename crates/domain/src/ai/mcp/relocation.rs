@@ -32,31 +32,31 @@ pub fn relocate_config_content(
 
 /// Like [`relocate_config_content`], for an MCP server specification. Returns whether it was modified.
 pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
-    let mut own: Vec<_> = own_namespace(server).into_iter().chain(from.cloned()).collect();
+    let mut own: Vec<_> = original_namespace(server).into_iter().chain(from.cloned()).collect();
     own.retain(|namespace| namespace != to);
     if own.is_empty() || service_references(server).is_empty() {
         return false;
     }
-    for reference in references_mut(server) {
+    for reference in service_refs_mut(server) {
         if string_field(reference, NAMESPACE_FIELD)
             .is_some_and(|named| own.contains(&NamespaceId::new(named)))
         {
             reference.insert(NAMESPACE_FIELD.to_owned(), to.as_public_str().into());
         }
     }
-    set_own_namespace(server, to);
+    set_original_namespace(server, to);
     true
 }
 
 /// Records the namespace of an MCP server version that refers to services.
-pub fn set_own_namespace(server: &mut Object, namespace: &NamespaceId) {
+pub fn set_original_namespace(server: &mut Object, namespace: &NamespaceId) {
     if !service_references(server).is_empty() {
         server.insert(NAMESPACE_FIELD.to_owned(), namespace.as_public_str().into());
     }
 }
 
 /// Returns the namespace in which the MCP server specification was originally stored.
-fn own_namespace(server: &Object) -> Option<NamespaceId> {
+fn original_namespace(server: &Object) -> Option<NamespaceId> {
     if let Some(named) = string_field(server, NAMESPACE_FIELD) {
         return Some(NamespaceId::new(named));
     }
@@ -72,7 +72,7 @@ fn own_namespace(server: &Object) -> Option<NamespaceId> {
     Some(NamespaceId::new(&own.namespace))
 }
 
-fn references_mut(server: &mut Object) -> Vec<&mut Object> {
+fn service_refs_mut(server: &mut Object) -> Vec<&mut Object> {
     let remote = server
         .get_mut("remoteServerConfig")
         .and_then(Value::as_object_mut);
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     /// An MCP server version with a backend service in `test`, and frontend services in `test` and `shared`.
-    fn server(group: &str, service: &str) -> Value {
+    fn server_specification(group: &str, service: &str) -> Value {
         let front = |namespace: &str| json!({"endpointType": "REF", "endpointData": {"namespaceId": namespace, "groupName": "g", "serviceName": "gate"}});
         json!({"name": "stock", "remoteServerConfig": {
             "serviceRef": {"namespaceId": "test", "groupName": group, "serviceName": service},
@@ -116,7 +116,7 @@ mod tests {
         serde_json::from_str(&text).ok()
     }
 
-    fn namespaces(server: Option<Value>) -> Vec<String> {
+    fn referenced_namespaces(server: Option<Value>) -> Vec<String> {
         let server = server.expect("it has moved");
         let all = service_references(server.as_object().expect("an object"));
         all.into_iter().map(|service| service.namespace).collect()
@@ -124,7 +124,7 @@ mod tests {
 
     #[test]
     fn only_own_namespace_references_are_rewritten() {
-        let plain = server("g", "stock-app");
+        let plain = server_specification("g", "stock-app");
         let [mut named, mut by_id] = [plain.clone(), plain.clone()];
         named["namespaceId"] = "test".into();
         by_id["id"] = derive_server_id("test", "stock").into();
@@ -132,11 +132,11 @@ mod tests {
             (&named, None),
             (&by_id, None),
             (&plain, Some("test")),
-            (&server(MCP_ENDPOINT_GROUP, "stock::1.0"), None),
-            (&server(MCP_ENDPOINT_GROUP, "stock"), None),
+            (&server_specification(MCP_ENDPOINT_GROUP, "stock::1.0"), None),
+            (&server_specification(MCP_ENDPOINT_GROUP, "stock"), None),
         ] {
             assert_eq!(
-                namespaces(relocate_server(server, from, "prod")),
+                referenced_namespaces(relocate_server(server, from, "prod")),
                 ["prod", "prod", "shared"]
             );
             assert_eq!(relocate_server(server, from, "test"), None, "{server}");
@@ -152,12 +152,12 @@ mod tests {
 
     #[test]
     fn repeated_copy_keeps_reference_to_other_namespace() {
-        let first = relocate_server(&server("g", "stock-app"), Some("test"), "").expect("it has moved");
+        let first = relocate_server(&server_specification("g", "stock-app"), Some("test"), "").expect("it has moved");
         assert_eq!(
-            namespaces(relocate_server(&first, None, "prod")),
+            referenced_namespaces(relocate_server(&first, None, "prod")),
             ["prod", "prod", "shared"]
         );
-        let mut chosen = server(MCP_ENDPOINT_GROUP, "stock::1.0");
+        let mut chosen = server_specification(MCP_ENDPOINT_GROUP, "stock::1.0");
         chosen["namespaceId"] = "prod".into();
         assert_eq!(relocate_server(&chosen, None, "prod"), None);
     }

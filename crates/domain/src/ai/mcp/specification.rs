@@ -3,8 +3,8 @@
 use serde_json::{Value, json};
 
 use super::{
-    Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local,
-    relocate_specification, resources_data_id, server_name_from_service, set_own_namespace, set_service_ref,
+    Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local_process_server,
+    relocate_specification, resources_data_id, server_name_from_service, set_original_namespace, set_service_ref,
     specification_version, tools_data_id,
 };
 use crate::ai::{Object, format_utc_timestamp, string_field, without_nulls};
@@ -69,7 +69,7 @@ pub fn add_service_reference(
     server.retain(|name, _| !COMPUTED_FIELDS.contains(&name.as_str()));
     let mut direct = direct_address(&server);
     server.remove(DIRECT_ENDPOINT_FIELD);
-    if !is_local(&server) {
+    if !is_local_process_server(&server) {
         let name = string_field(&server, "name").unwrap_or_default();
         let created = generated_service(
             namespace,
@@ -106,7 +106,7 @@ pub fn add_service_reference(
         }
         set_service_ref(&mut server, &service);
     }
-    set_own_namespace(&mut server, namespace);
+    set_original_namespace(&mut server, namespace);
     Ok(server)
 }
 
@@ -186,15 +186,15 @@ mod tests {
     use super::*;
     use crate::ai::mcp::backend_service_ref;
 
-    fn object(value: &Value) -> Object {
+    fn json_object(value: &Value) -> Object {
         value.as_object().cloned().expect("an object")
     }
 
     #[test]
     fn direct_address_survives_namespace_change() {
         let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
-        let given = object(&json!({"name": "pay", "version": "1"}));
-        let direct = object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
+        let given = json_object(&json!({"name": "pay", "version": "1"}));
+        let direct = json_object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
         let mut stored = add_service_reference(&given, Some(&direct), &test).expect("it is complete");
         stored.insert("version".to_owned(), "2".into());
         let copy = add_service_reference(&stored, None, &prod).expect("it is complete");
@@ -206,13 +206,13 @@ mod tests {
 
         let other =
             json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "s"}});
-        let referring = add_service_reference(&copy, Some(&object(&other)), &prod).expect("it is complete");
+        let referring = add_service_reference(&copy, Some(&json_object(&other)), &prod).expect("it is complete");
         assert_eq!(direct_address(&referring), None);
         assert_eq!(
             backend_service_ref(&referring).map(|it| it.namespace).as_deref(),
             Some("test")
         );
-        let no_port = object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
+        let no_port = json_object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
         assert_eq!(
             add_service_reference(&given, Some(&no_port), &test),
             Err(InvalidEndpointSpec::Address)

@@ -52,7 +52,7 @@ fn skill_round_trips_through_zip() {
     let card = skill.to_skill_card_json();
     assert_eq!(card["resource"]["references::guide.md"]["content"], "guide");
     let card = card.as_object().expect("an object");
-    assert_eq!(Skill::from_card(card).expect("a skill").files.len(), 3);
+    assert_eq!(Skill::from_skill_card_json(card).expect("a skill").files.len(), 3);
 }
 
 fn skill_from_markdown(main: impl Into<Vec<u8>>) -> Result<Skill, InvalidSkill> {

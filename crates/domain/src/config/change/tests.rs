@@ -18,8 +18,8 @@ fn authorship(now_ms: i64) -> Authorship {
     }
 }
 
-fn change_ids(number: u64) -> ChangeIds {
-    ChangeIds {
+fn change_ids(number: u64) -> ConfigAndHistoryIds {
+    ConfigAndHistoryIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
@@ -31,14 +31,14 @@ fn publish_request(content: &str, now_ms: i64) -> Publish {
 
 fn resulting_stable_version(edit: ConfigChangeResult) -> EntryWithAuthor {
     match edit.after {
-        VersionsAfter::Formal(detail) => *detail,
+        VersionsAfterChange::Formal(detail) => *detail,
         other => panic!("{other:?}"),
     }
 }
 
 fn resulting_gray_versions(edit: &ConfigChangeResult) -> GrayVersions {
     match &edit.after {
-        VersionsAfter::Gray(_, all) | VersionsAfter::NoGray(_, all) => all.clone(),
+        VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => all.clone(),
         other => panic!("{other:?}"),
     }
 }
@@ -58,7 +58,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         ..publish_request("one", 1)
     };
     let edit = publish(
-        VersionsBefore {
+        VersionsBeforeChange {
             formal: None,
             grays: &none,
             stores_all_attributes: true,
@@ -74,7 +74,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
     let inserted = resulting_stable_version(edit);
 
     let second = publish_request("two", 2);
-    let before = VersionsBefore {
+    let before = VersionsBeforeChange {
         formal: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
@@ -116,7 +116,7 @@ fn publish_resets_omitted_attributes_except_app_name_and_tags() {
         tags: Some(vec![]),
         ..publish_request("two", 3)
     };
-    let before = VersionsBefore {
+    let before = VersionsBeforeChange {
         formal: Some(&updated.entry),
         grays: &none,
         stores_all_attributes: true,
@@ -136,14 +136,14 @@ fn cas_inserts_when_absent_and_rejects_md5_mismatch() {
         precondition: PublishPrecondition::Md5(md5),
         ..publish_request("new", 1)
     };
-    let absent = VersionsBefore {
+    let absent = VersionsBeforeChange {
         formal: None,
         grays: &none,
         stores_all_attributes: true,
     };
     let inserted =
         resulting_stable_version(publish(absent, &cas(Md5::of(b"any")), change_ids(1)).expect("inserts"));
-    let present = VersionsBefore {
+    let present = VersionsBeforeChange {
         formal: Some(&inserted.entry),
         grays: &none,
         stores_all_attributes: true,
@@ -166,7 +166,7 @@ fn removal_records_content_and_ignores_missing_config() {
     let none = GrayVersions::default();
     let inserted = resulting_stable_version(
         publish(
-            VersionsBefore {
+            VersionsBeforeChange {
                 formal: None,
                 grays: &none,
                 stores_all_attributes: true,
@@ -182,7 +182,7 @@ fn removal_records_content_and_ignores_missing_config() {
         authorship: authorship(2),
     };
     let edit = remove(
-        VersionsBefore {
+        VersionsBeforeChange {
             formal: Some(&inserted.entry),
             grays: &none,
             stores_all_attributes: true,
@@ -191,14 +191,14 @@ fn removal_records_content_and_ignores_missing_config() {
         change_ids(2),
     )
     .expect("removes");
-    assert_eq!(edit.after, VersionsAfter::NoFormal);
+    assert_eq!(edit.after, VersionsAfterChange::NoFormal);
     assert_eq!(
         (edit.history.operation, &edit.history.content[..]),
         (Operation::Delete, &b"one"[..])
     );
     assert_eq!(
         remove(
-            VersionsBefore {
+            VersionsBeforeChange {
                 formal: None,
                 grays: &none,
                 stores_all_attributes: true,
@@ -214,7 +214,7 @@ fn removal_records_content_and_ignores_missing_config() {
     };
     assert_eq!(
         remove(
-            VersionsBefore {
+            VersionsBeforeChange {
                 formal: Some(&inserted.entry),
                 grays: &none,
                 stores_all_attributes: true,
@@ -238,7 +238,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
             ..publish_request(&format!("v{number}"), 1)
         };
         let edit = publish(
-            VersionsBefore {
+            VersionsBeforeChange {
                 formal: None,
                 grays: &grays,
                 stores_all_attributes: true,
@@ -256,7 +256,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         tag: Some("t1"),
         labels: None,
     };
-    assert_eq!(grays.select(&client).map(|gray| &*gray.name), Some("beta"));
+    assert_eq!(grays.select_for_client(&client).map(|gray| &*gray.name), Some("beta"));
 
     // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {
@@ -264,7 +264,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         ..publish_request("v1", 2)
     };
     let edit = publish(
-        VersionsBefore {
+        VersionsBeforeChange {
             formal: None,
             grays: &grays,
             stores_all_attributes: true,
@@ -287,7 +287,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         };
         grays = resulting_gray_versions(
             &publish(
-                VersionsBefore {
+                VersionsBeforeChange {
                     formal: None,
                     grays: &grays,
                     stores_all_attributes: true,
@@ -302,7 +302,7 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         version: VersionSelector::tag("one-more"),
         ..publish_request("x", 3)
     };
-    let before = VersionsBefore {
+    let before = VersionsBeforeChange {
         formal: None,
         grays: &grays,
         stores_all_attributes: true,

@@ -4,25 +4,25 @@ use std::collections::BTreeSet;
 
 use crate::model::ServiceKey;
 use crate::naming::bugs::{Bug, is_bug_enabled};
-use crate::naming::{Registry, Stamp};
+use crate::naming::{Registry, Timestamp};
 
 use super::{Distro, PEER_TIMEOUT_MS};
 use crate::distro::message::Message;
 
 /// Maximum number of timestamps in a message.
-const STAMPS_PER_MESSAGE_MAX: usize = 1_024;
+const TIMESTAMPS_PER_MESSAGE_MAX: usize = 1_024;
 /// Interval at which timestamps are sent, in milliseconds. A constantly changing service is sent once per
 /// interval.
-const STAMP_SEND_INTERVAL_MS: u64 = 1_000;
+const TIMESTAMP_SEND_INTERVAL_MS: u64 = 1_000;
 /// After this many milliseconds, a message has either arrived or its stream was closed.
 const DELIVERY_TIMEOUT_MS: u64 = 3 * PEER_TIMEOUT_MS;
 /// Maximum number of timestamps resent at a time to members that were disconnected when the timestamps
 /// changed.
-const STAMPS_RESENT_MAX: usize = 8 * STAMPS_PER_MESSAGE_MAX;
+const TIMESTAMPS_RESENT_MAX: usize = 8 * TIMESTAMPS_PER_MESSAGE_MAX;
 
 /// Service timestamps that have not been delivered to all peers yet.
 #[derive(Debug)]
-pub(super) struct PendingStamps {
+pub(super) struct ServiceTimestampOutbox {
     /// Time at which timestamps were last sent, in monotonic milliseconds.
     since_ms: u64,
     /// Services whose timestamps a member has missed because it was not connected.
@@ -34,9 +34,9 @@ pub(super) struct PendingStamps {
     sent_since_ms: u64,
 }
 
-impl PendingStamps {
-    pub(super) fn new(now_ms: u64) -> PendingStamps {
-        PendingStamps {
+impl ServiceTimestampOutbox {
+    pub(super) fn new(now_ms: u64) -> ServiceTimestampOutbox {
+        ServiceTimestampOutbox {
             since_ms: now_ms,
             missed: BTreeSet::new(),
             sent: [BTreeSet::new(), BTreeSet::new()],
@@ -45,26 +45,26 @@ impl PendingStamps {
     }
 
     /// Handles a closed stream: recently sent timestamps must be sent again.
-    pub(super) fn requeue_recent(&mut self) {
+    pub(super) fn requeue_recently_sent(&mut self) {
         self.missed.extend(self.sent.iter().flatten().cloned());
     }
 
     /// Takes the service timestamps that are due to be sent. The result is usually empty.
-    fn take_due_stamps(
+    fn take_due_timestamps(
         &mut self,
         now_ms: u64,
         registry: &mut Registry,
         all_hear: bool,
-    ) -> Vec<(ServiceKey, Stamp)> {
-        if now_ms < self.since_ms + STAMP_SEND_INTERVAL_MS || is_bug_enabled(Bug::StampsAreKept) {
+    ) -> Vec<(ServiceKey, Timestamp)> {
+        if now_ms < self.since_ms + TIMESTAMP_SEND_INTERVAL_MS || is_bug_enabled(Bug::StampsAreKept) {
             return Vec::new();
         }
         self.since_ms = now_ms;
-        let mut stamps = registry.take_changed_stamps();
+        let mut stamps = registry.take_changed_timestamps();
         if all_hear {
-            let missed = std::iter::from_fn(|| self.missed.pop_first()).take(STAMPS_RESENT_MAX);
+            let missed = std::iter::from_fn(|| self.missed.pop_first()).take(TIMESTAMPS_RESENT_MAX);
             stamps.extend(missed.filter_map(|service| {
-                let (_, stamp) = registry.service_stamps(&service)?;
+                let (_, stamp) = registry.service_timestamps(&service)?;
                 Some((service, stamp))
             }));
         } else {
@@ -85,11 +85,11 @@ impl PendingStamps {
 impl Distro {
     /// Sends new timestamps to all peers, so that no other node shows a later change of a service with a
     /// lower timestamp.
-    pub(super) fn send_stamps(&mut self, now_ms: u64, registry: &mut Registry) {
+    pub(super) fn send_timestamps(&mut self, now_ms: u64, registry: &mut Registry) {
         let all_hear = self.live_members().count() == self.members.len();
-        let stamps = self.stamps.take_due_stamps(now_ms, registry, all_hear);
+        let stamps = self.stamps.take_due_timestamps(now_ms, registry, all_hear);
         let peers: Vec<u64> = self.peers.keys().copied().collect();
-        for some in stamps.chunks(STAMPS_PER_MESSAGE_MAX) {
+        for some in stamps.chunks(TIMESTAMPS_PER_MESSAGE_MAX) {
             for peer in &peers {
                 self.enqueue(now_ms, *peer, Message::Stamps(some.to_vec()));
             }

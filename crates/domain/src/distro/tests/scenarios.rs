@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use crate::distro::{CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, GRACE_PERIOD_MS, OutgoingMessage};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Stamp, StampClock};
+use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Timestamp, TimestampClock};
 
 /// The wall clock at the start.
 const START_WALL_CLOCK_MS: u64 = 1_000_000_000;
@@ -41,7 +41,7 @@ impl DistroTestCluster {
         let node = Node {
             registry: Registry::new(
                 me,
-                StampClock::new(START_WALL_CLOCK_MS + self.now_ms, CLOCK_START_MS),
+                TimestampClock::new(START_WALL_CLOCK_MS + self.now_ms, CLOCK_START_MS),
             ),
             distro: Distro::new(me, 1..=count, CLOCK_START_MS),
             started_ms: self.now_ms,
@@ -166,7 +166,7 @@ fn only_full_cluster_restart_waits_for_clients() {
     for id in 1..=3 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     nodes.advance_time(1_000);
@@ -182,7 +182,7 @@ fn only_full_cluster_restart_waits_for_clients() {
     nodes.stop_node(2);
     nodes.start_node(2, 3);
     nodes.with_node(2, |node, now_ms| {
-        node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+        node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
     });
     nodes.advance_time(1_000);
     assert!(!awaits(&mut nodes, 2), "the others have told it");
@@ -190,14 +190,14 @@ fn only_full_cluster_restart_waits_for_clients() {
 }
 
 #[test]
-fn local_drop_is_not_stamped_newer_by_other_nodes() {
+fn local_drop_is_not_timestamped_newer_by_other_nodes() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.register(1, &Owner::Connection("d".into()), 1);
     nodes.advance_time(1_000);
     nodes.stop_node(3);
     nodes.advance_time(GRACE_PERIOD_MS + 1_000);
-    let stamps = [1, 2].map(|id| nodes.with_node(id, |node, _| node.registry.service_stamps(&service())));
+    let stamps = [1, 2].map(|id| nodes.with_node(id, |node, _| node.registry.service_timestamps(&service())));
     let [Some((dropped, one)), Some((_, two))] = stamps else {
         panic!("the service is there: {stamps:?}");
     };
@@ -285,7 +285,7 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
     for id in 1..=2 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
@@ -307,16 +307,16 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
 }
 
 #[test]
-fn stamps_exceed_intermediate_stamps_of_other_nodes() {
+fn timestamps_exceed_intermediate_timestamps_of_other_nodes() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     let stamp = |nodes: &mut DistroTestCluster, id| {
         nodes.with_node(id, |node, _| {
-            node.registry.service_stamps(&service()).map(|(_, stamp)| stamp)
+            node.registry.service_timestamps(&service()).map(|(_, stamp)| stamp)
         })
     };
     // The logical time of node 1 is ahead, and the others do not know that yet.
     let ahead = LogicalTimes {
-        lists: Stamp(2 * START_WALL_CLOCK_MS),
+        lists: Timestamp(2 * START_WALL_CLOCK_MS),
         ..LogicalTimes::default()
     };
     nodes.with_node(1, |node, now_ms| node.registry.advance_clocks(now_ms, ahead));
@@ -355,7 +355,7 @@ fn deregistration_wins_despite_peer_clock_ahead() {
         node.registry.advance_clocks(
             now_ms,
             LogicalTimes {
-                records: Stamp(0),
+                records: Timestamp(0),
                 ..times
             },
         );
@@ -390,7 +390,7 @@ fn node_with_unreachable_members_waits_for_clients() {
 #[test]
 fn node_keeps_loading_until_members_are_known() {
     let me = Origin { node: 1, boot: 1 };
-    let mut registry = Registry::new(me, StampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
+    let mut registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
     let mut distro = Distro::new(me, [], CLOCK_START_MS);
     drop(distro.poll(CLOCK_START_MS + 60_000, &mut registry));
     assert!(distro.is_loading());
@@ -408,7 +408,7 @@ fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
     let start = |nodes: &mut DistroTestCluster, id| {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     };
     start(&mut nodes, 1);
@@ -432,7 +432,7 @@ fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
 #[test]
 fn stream_from_unknown_member_is_rejected() {
     let me = Origin { node: 1, boot: 1 };
-    let registry = Registry::new(me, StampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
+    let registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
     let mut distro = Distro::new(me, [], CLOCK_START_MS);
     assert!(!distro.on_connected(CLOCK_START_MS, &registry, 2));
     assert!(distro.take_outgoing().is_empty());

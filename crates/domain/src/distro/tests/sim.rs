@@ -20,7 +20,7 @@ use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::bugs::{Bug, set_enabled_bug};
 use crate::naming::{
     Batch, Clocks, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryEvent,
-    Revision, Stamp, StampClock,
+    Revision, Timestamp, TimestampClock,
 };
 
 use crate::distro::{
@@ -46,7 +46,7 @@ struct Node {
     started_ms: u64,
     /// Offset of the node's wall clock, in milliseconds.
     skew_ms: u64,
-    stamps: BTreeMap<ServiceKey, Stamp>,
+    stamps: BTreeMap<ServiceKey, Timestamp>,
     /// True if the disk was lost.
     wiped: bool,
     /// Saved records of the node's previous run, until they are restored or discarded.
@@ -88,9 +88,9 @@ struct DistroSimulation {
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
     /// For each instance list of a service, the highest timestamp with which any node has shown it.
-    highest_stamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
+    highest_timestamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Timestamp>>,
     /// The state of a service that each node showed at the last check.
-    last_views: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
+    last_views: BTreeMap<(u64, ServiceKey), Option<(Timestamp, Timestamp)>>,
     services: Vec<ServiceKey>,
     /// Maximum number of clients at a time. With a small value, nodes often have no clients.
     clients_max: usize,
@@ -123,12 +123,12 @@ fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
-fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
+fn new_simulated_node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall_clock_ms(now_ms, skew_ms);
     let clocks = Clocks {
-        lists: StampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
-        records: StampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
+        lists: TimestampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
+        records: TimestampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
     };
     Node {
         registry: Registry::new(me, clocks),
@@ -154,7 +154,7 @@ impl DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let nodes = (1..=NODES).map(|id| {
             let skew_ms = random.random_range(0..20_000);
-            (id, node(id, 1, 0, skew_ms, PersistedClockState::default()))
+            (id, new_simulated_node(id, 1, 0, skew_ms, PersistedClockState::default()))
         });
         DistroSimulation {
             seed,
@@ -167,7 +167,7 @@ impl DistroSimulation {
             healed_ms: 0,
             streams: BTreeSet::new(),
             connections: 0,
-            highest_stamps: BTreeMap::new(),
+            highest_timestamps: BTreeMap::new(),
             last_views: BTreeMap::new(),
             services: (0..SERVICES).map(service).collect(),
             clients_max: if seed.is_multiple_of(3) { 4 } else { 60 },
@@ -192,7 +192,7 @@ impl DistroSimulation {
             self.step();
         }
         self.assert_nodes_agree();
-        self.assert_current_stamps_are_highest();
+        self.assert_current_timestamps_are_highest();
         // A change may be in flight at any moment, but is delivered in less than a second.
         let end = self.now_ms + 1_000;
         while !self.replicas_match_origins() {
@@ -320,7 +320,7 @@ impl DistroSimulation {
             }
             self.send_outgoing_messages(id);
         }
-        self.check_views();
+        self.record_served_lists();
     }
 
     fn send_outgoing_messages(&mut self, id: u64) {
@@ -336,14 +336,14 @@ impl DistroSimulation {
         }
     }
 
-    fn is_linked(&self, a: u64, b: u64) -> bool {
+    fn can_nodes_communicate(&self, a: u64, b: u64) -> bool {
         self.nodes[&a].up && self.nodes[&b].up && !self.cut.contains_key(&ordered_node_pair(a, b))
     }
 
     fn connect_streams(&mut self) {
         for a in 1..=NODES {
             for b in a + 1..=NODES {
-                if self.streams.contains(&(a, b)) || !self.is_linked(a, b) {
+                if self.streams.contains(&(a, b)) || !self.can_nodes_communicate(a, b) {
                     continue;
                 }
                 self.links.remove(&(a, b));
@@ -365,7 +365,7 @@ impl DistroSimulation {
         let wires: Vec<(u64, u64)> = self.links.keys().copied().collect();
         for (from, to) in wires {
             // A network partition delays messages, as with TCP. They are lost only if the stream is closed.
-            if !self.streams.contains(&ordered_node_pair(from, to)) || !self.is_linked(from, to) {
+            if !self.streams.contains(&ordered_node_pair(from, to)) || !self.can_nodes_communicate(from, to) {
                 continue;
             }
             loop {
@@ -447,10 +447,10 @@ impl DistroSimulation {
             let held = !old.wiped;
             let all = old.registry.newest_revision();
             let disk = old.registry.initial_sync_batch(Revision(0), all, usize::MAX);
-            *old = node(id, old.boot + 1, now, old.skew_ms, mark);
+            *old = new_simulated_node(id, old.boot + 1, now, old.skew_ms, mark);
             old.last_known = (held && self.persists_records).then_some(disk);
             if held {
-                old.distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+                old.distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
             }
         }
     }
@@ -491,7 +491,7 @@ impl DistroSimulation {
     fn responsible_node(&self, id: u64, service: &ServiceKey) -> u64 {
         let living: Vec<u64> = self.nodes[&id].distro.live_members().collect();
         let chosen = responsible_member(service, living).unwrap_or(id);
-        let serves = self.is_linked(id, chosen) && !self.nodes[&chosen].distro.is_loading();
+        let serves = self.can_nodes_communicate(id, chosen) && !self.nodes[&chosen].distro.is_loading();
         if chosen == id || serves { chosen } else { id }
     }
 
@@ -511,7 +511,7 @@ impl DistroSimulation {
         );
         let here = self.node_time_ms(asked);
         let registry = &mut self.nodes.get_mut(&asked).expect("one of them").registry;
-        let knows = registry.origins().any(|(known, ..)| known == origin);
+        let knows = registry.replicated_origins().any(|(known, ..)| known == origin);
         if let Some(record) = record.filter(|_| knows) {
             registry.apply_record(here, origin, record);
         }
@@ -528,7 +528,7 @@ impl DistroSimulation {
                     return;
                 };
                 let handler = self.responsible_node(id, &service);
-                let highest_known_stamp = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
+                let highest_known_timestamp = self.nodes[&id].registry.highest_timestamp(&service, &endpoint);
                 let there = self.node_time_ms(handler);
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 let beat = node.registry.heartbeat(there, &service, &endpoint, None);
@@ -538,7 +538,7 @@ impl DistroSimulation {
                     let registration = crate::naming::Registration {
                         instance: Instance::default(),
                         healthy: true,
-                        highest_known_stamp,
+                        highest_known_timestamp,
                     };
                     let registered = node.registry.register_forwarded(
                         there,
@@ -692,7 +692,7 @@ impl DistroSimulation {
     fn trace_records(&self, client: &Client) {
         for (id, node) in self.nodes.iter().filter(|(_, node)| node.up) {
             let living: Vec<u64> = node.distro.live_members().collect();
-            let entry = node.registry.entry(&client.service, &client.endpoint);
+            let entry = node.registry.instance_entry(&client.service, &client.endpoint);
             self.trace(|| format!("node {id} with {living:?}: {entry:#?}"));
         }
     }
@@ -769,18 +769,18 @@ impl DistroSimulation {
     }
 
     /// Records the instance lists that are currently served.
-    fn check_views(&mut self) {
+    fn record_served_lists(&mut self) {
         for (id, node) in &self.nodes {
             if !node.serves_reads(self.node_time_ms(*id)) {
                 continue;
             }
             for service in &self.services {
-                let version = node.registry.service_stamps(service);
+                let version = node.registry.service_timestamps(service);
                 let Some((_, stamp)) = version else { continue };
                 if self.last_views.insert((*id, service.clone()), version) == Some(version) {
                     continue;
                 }
-                let ever = self.highest_stamps.entry(service.clone()).or_default();
+                let ever = self.highest_timestamps.entry(service.clone()).or_default();
                 let highest = ever
                     .entry(DistroSimulation::visible_instances(node, service))
                     .or_default();
@@ -791,10 +791,10 @@ impl DistroSimulation {
 
     /// A client that has received an earlier instance list, from any node, must accept the current one as
     /// newer.
-    fn assert_current_stamps_are_highest(&self) {
+    fn assert_current_timestamps_are_highest(&self) {
         for (id, node) in &self.nodes {
-            for (service, ever) in &self.highest_stamps {
-                let Some((_, stamp)) = node.registry.service_stamps(service) else {
+            for (service, ever) in &self.highest_timestamps {
+                let Some((_, stamp)) = node.registry.service_timestamps(service) else {
                     continue;
                 };
                 let shown = DistroSimulation::visible_instances(node, service);
@@ -839,7 +839,7 @@ impl DistroSimulation {
         let nodes = || self.nodes.values();
         nodes().all(|node| {
             nodes().all(|origin| {
-                let theirs = origin.registry.own_digest();
+                let theirs = origin.registry.local_records_digest();
                 let ours = node.registry.origin_digest(origin.registry.local_origin());
                 ours.map_or(*theirs == Digest::default(), |ours| ours == theirs)
             })

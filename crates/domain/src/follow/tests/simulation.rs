@@ -121,7 +121,7 @@ impl MigrationSimulation {
         if is_beat {
             self.cluster.send_heartbeats(&mut self.nacos);
         }
-        self.cluster.compare(&mut self.nacos, || {
+        self.cluster.run_sync_cycle(&mut self.nacos, || {
             let is_lost = self.random.random_bool(loses);
             if is_lost {
                 (self.fault_start_ms, self.fault_end_ms) = (0, now_ms + RECOVERY_MS);
@@ -184,7 +184,7 @@ impl MigrationSimulation {
         };
         // The registry sync worker cannot distinguish this console edit from the expiry of a Nacos instance
         // override; docs/guides/sync-behavior.md documents the limitation.
-        let is_unclear = side == Side::Remote && self.nacos.is_edit_expiring(&one.endpoint);
+        let is_unclear = side == Side::Remote && self.nacos.is_override_expiring(&one.endpoint);
         let Some(row) = row.filter(|_| !is_unclear) else {
             return;
         };
@@ -201,7 +201,7 @@ impl MigrationSimulation {
                     enabled,
                     metadata,
                 };
-                self.nacos.edit(&one.endpoint, Arc::new(row));
+                self.nacos.edit_instance(&one.endpoint, Arc::new(row));
             }
             Side::Local => {
                 let patch = OverridePatch {
@@ -210,7 +210,7 @@ impl MigrationSimulation {
                     metadata: MetadataPatch::Set(metadata),
                     ..OverridePatch::default()
                 };
-                self.cluster.patch(&one.endpoint, &patch);
+                self.cluster.patch_override(&one.endpoint, &patch);
             }
         }
     }

@@ -36,14 +36,14 @@ struct DnsNameNode {
     descendant_count: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// Cached lookup results, valid until one of the services changes. The second entry is for [`NameForm::Service`], which
+    /// Cached lookup results, valid until one of the services changes. The second entry is for [`DnsNameFormat::Service`], which
     /// only services of the default group have.
     cached: [Option<Resolution>; 2],
 }
 
 /// The form of a DNS name: which parts of the service key it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NameForm {
+pub(super) enum DnsNameFormat {
     Full,
     Group,
     Service,
@@ -153,14 +153,14 @@ impl DnsIndex {
     pub(super) fn resolve(
         &mut self,
         name: &str,
-        form: NameForm,
+        form: DnsNameFormat,
         services: &ServiceTable,
     ) -> (Resolution, bool) {
         let hash = self.hash_expanded_name(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
             return (Resolution::NotFound, false);
         };
-        let known = node.cached[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
+        let known = node.cached[usize::from(form == DnsNameFormat::Service)].get_or_insert_with(|| {
             match select_preferred_service(&node.services, form).map(|key| services.get(key?)) {
                 Ok(Some(service)) => {
                     let view = service.view(&Filter::default());
@@ -175,7 +175,7 @@ impl DnsIndex {
 
     /// Returns the service that a DNS name resolves to in any form, without reading its instances.
     pub(super) fn owning_service(&self, name: &str) -> Option<&ServiceKey> {
-        let mut winners = NameForm::ALL.into_iter().filter_map(|form| {
+        let mut winners = DnsNameFormat::ALL.into_iter().filter_map(|form| {
             let node = self.nodes.get(&self.hash_expanded_name(name, form)?)?;
             select_preferred_service(&node.services, form).transpose()
         });
@@ -189,7 +189,7 @@ impl DnsIndex {
     }
 
     /// Returns the hash of the full name that a name in this form expands to; `None` if the name is too long for DNS.
-    fn hash_expanded_name(&self, name: &str, form: NameForm) -> Option<u128> {
+    fn hash_expanded_name(&self, name: &str, form: DnsNameFormat) -> Option<u128> {
         let mut buffer = [0; dns::NAME_MAX + DEFAULT_SUFFIX.len()];
         let omitted = form.omitted_suffix();
         let full = buffer.get_mut(..name.len() + omitted.len())?;
@@ -209,24 +209,24 @@ impl DnsIndex {
     }
 }
 
-impl NameForm {
+impl DnsNameFormat {
     /// All forms, in order of precedence.
-    pub(super) const ALL: [NameForm; 3] = [NameForm::Full, NameForm::Group, NameForm::Service];
+    pub(super) const ALL: [DnsNameFormat; 3] = [DnsNameFormat::Full, DnsNameFormat::Group, DnsNameFormat::Service];
 
     /// Returns the suffix of the full name that this form omits.
     fn omitted_suffix(self) -> &'static str {
         match self {
-            NameForm::Full => "",
-            NameForm::Group => ".public",
-            NameForm::Service => DEFAULT_SUFFIX,
+            DnsNameFormat::Full => "",
+            DnsNameFormat::Group => ".public",
+            DnsNameFormat::Service => DEFAULT_SUFFIX,
         }
     }
 
-    fn is_available_for_service(self, key: &ServiceKey) -> bool {
+    fn can_represent_service(self, key: &ServiceKey) -> bool {
         match self {
-            NameForm::Full => true,
-            NameForm::Group => key.namespace().is_empty(),
-            NameForm::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
+            DnsNameFormat::Full => true,
+            DnsNameFormat::Group => key.namespace().is_empty(),
+            DnsNameFormat::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
         }
     }
 
@@ -235,7 +235,7 @@ impl NameForm {
         let full = full_name(key);
         let name = full
             .strip_suffix(self.omitted_suffix())
-            .filter(|_| self.is_available_for_service(key))?;
+            .filter(|_| self.can_represent_service(key))?;
         Some(name.to_owned())
     }
 }
@@ -248,9 +248,9 @@ struct AmbiguousName;
 /// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
 fn select_preferred_service(
     services: &[ServiceKey],
-    form: NameForm,
+    form: DnsNameFormat,
 ) -> Result<Option<&ServiceKey>, AmbiguousName> {
-    let fitting = services.iter().filter(|key| form.is_available_for_service(key));
+    let fitting = services.iter().filter(|key| form.can_represent_service(key));
     let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
         return Ok(None);
     };

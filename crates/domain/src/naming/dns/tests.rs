@@ -9,7 +9,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
 use crate::model::{Endpoint, NamespaceId};
-use crate::naming::{Instance, Origin, Owner, ServiceMetadata, StampClock};
+use crate::naming::{Instance, Origin, Owner, ServiceMetadata, TimestampClock};
 
 const DEFAULT_GROUP_NAME: &str = ServiceKey::DEFAULT_GROUP;
 
@@ -18,7 +18,7 @@ fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
 }
 
 fn empty_registry() -> Registry {
-    let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+    let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
     registry.set_single_node(true);
     registry
 }
@@ -31,7 +31,7 @@ fn registry_with_services(services: &[&ServiceKey]) -> Registry {
     let mut registry = empty_registry();
     registry.enable_dns_names(&served_namespaces());
     for service in services {
-        registry.set_service(0, service, Some(ServiceMetadata::default()));
+        registry.set_service_settings(0, service, Some(ServiceMetadata::default()));
     }
     registry
 }
@@ -106,7 +106,7 @@ fn group_takes_precedence_over_dotted_service_name() {
         registry.dns_name(&dotted, 10),
         Err(DnsNameError::Taken(grouped.clone()))
     );
-    registry.set_service(0, &grouped, None);
+    registry.set_service_settings(0, &grouped, None);
     assert_eq!(resolve_name(&mut registry, "a.b"), "public/DEFAULT_GROUP@@a.b");
 }
 
@@ -120,9 +120,9 @@ fn case_conflict_resolves_to_lower_case_or_nothing() {
         registry.dns_case_conflicts(&lower).collect::<Vec<_>>(),
         [&upper, &title]
     );
-    registry.set_service(0, &lower, None);
+    registry.set_service_settings(0, &lower, None);
     assert_eq!(resolve_name(&mut registry, "pay"), "missing");
-    registry.set_service(0, &upper, None);
+    registry.set_service_settings(0, &upper, None);
     assert_eq!(registry.dns_name(&title, 200).as_deref(), Ok("pay"));
 }
 
@@ -204,7 +204,7 @@ fn targets_match_sdk_selection() {
         protect_threshold: 0.9,
         ..ServiceMetadata::default()
     };
-    registry.set_service(0, &orders, Some(protected));
+    registry.set_service_settings(0, &orders, Some(protected));
     let addresses = service(&mut registry, "orders").targets().v4.to_vec();
     let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect();
     assert_eq!(addresses, ["10.0.0.1", "10.0.0.3"].map(str::to_owned).into());
@@ -399,7 +399,7 @@ fn default_group_alias_does_not_shadow_existing_name() {
         "orders.default-group.b"
     );
 
-    registry.set_service(0, &real, Some(ServiceMetadata::default()));
+    registry.set_service_settings(0, &real, Some(ServiceMetadata::default()));
     assert_eq!(
         resolve_name(&mut registry, "orders.default-group.b"),
         real.to_string()

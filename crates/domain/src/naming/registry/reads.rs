@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
-use super::super::stamp::{LogicalTimes, Stamp};
+use super::super::stamp::{LogicalTimes, Timestamp};
 use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{Kind, Registry};
 
@@ -25,9 +25,9 @@ impl Registry {
     /// Returns the timestamp of the last visible change of a service, and its current timestamp; `None` if
     /// the service is unknown. The instance list changes only together with the former. The current timestamp
     /// may advance without a change.
-    pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
+    pub fn service_timestamps(&self, service: &ServiceKey) -> Option<(Timestamp, Timestamp)> {
         let service = self.services.get(service)?;
-        Some((service.content_stamp, service.stamp))
+        Some((service.content_timestamp, service.stamp))
     }
 
     /// Number of known services.
@@ -36,14 +36,14 @@ impl Registry {
     }
 
     /// The highest timestamp of all records of an instance; the lowest possible timestamp if there are none.
-    pub fn highest_stamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Stamp {
-        let entry = self.entry(service, endpoint);
-        entry.map(Entry::highest_stamp).unwrap_or_default()
+    pub fn highest_timestamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Timestamp {
+        let entry = self.instance_entry(service, endpoint);
+        entry.map(Entry::highest_timestamp).unwrap_or_default()
     }
 
     /// Returns the origin of the winning record of an instance.
-    pub fn winning_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
-        Some(self.entry(service, endpoint)?.winning_record()?.origin)
+    pub fn newest_record_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
+        Some(self.instance_entry(service, endpoint)?.winning_record()?.origin)
     }
 
     /// Returns the current logical time, to be sent to peers.
@@ -58,19 +58,19 @@ impl Registry {
 
     /// Advances the logical clock for client operations to the time at which another node received a client
     /// operation, so that no later operation gets a lower timestamp.
-    pub fn observe_operation_stamp(&mut self, now_ms: u64, asked: Stamp) {
+    pub fn observe_operation_timestamp(&mut self, now_ms: u64, asked: Timestamp) {
         self.clocks.records.observe(now_ms, asked);
     }
 
     /// Raises the timestamp of a service for a new subscriber, which may have received a higher one from
     /// another node.
-    pub fn raise_stamp(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
+    pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) -> Timestamp {
         match self.services.get_mut(service) {
             Some(service) => {
-                service.stamp = self.clocks.lists.next_stamp(now_ms, service.stamp);
+                service.stamp = self.clocks.lists.next_timestamp(now_ms, service.stamp);
                 service.stamp
             }
-            None => self.clocks.lists.next_stamp(now_ms, Stamp::default()),
+            None => self.clocks.lists.next_timestamp(now_ms, Timestamp::default()),
         }
     }
 
@@ -92,7 +92,7 @@ impl Registry {
 
     /// Scans the next `count` services after `after` in its namespace. Returns those that have instances, and the last
     /// scanned key as a cursor, which is `None` at the end.
-    pub fn scan_populated_services(
+    pub fn scan_non_empty_services(
         &self,
         after: &ServiceKey,
         count: usize,

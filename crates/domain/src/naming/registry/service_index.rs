@@ -177,7 +177,7 @@ impl Registry {
 mod tests {
     use super::*;
     use crate::model::Endpoint;
-    use crate::naming::{Instance, Kind, Origin, Owner, ServiceMetadata, StampClock};
+    use crate::naming::{Instance, Kind, Origin, Owner, ServiceMetadata, TimestampClock};
 
     fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
         ServiceKey::new(&NamespaceId::new(namespace), group, name)
@@ -185,7 +185,7 @@ mod tests {
 
     fn registry() -> Registry {
         let me = Origin { node: 1, boot: 1 };
-        Registry::new(me, StampClock::new(1_000, 0))
+        Registry::new(me, TimestampClock::new(1_000, 0))
     }
 
     fn add_instance(registry: &mut Registry, service: &ServiceKey, port: u16) {
@@ -245,7 +245,7 @@ mod tests {
     fn services_are_listed_if_populated_or_created_explicitly() {
         let mut registry = registry();
         let (created, used) = (key("", "g", "made"), key("", "g", "used"));
-        registry.set_service(0, &created, Some(ServiceMetadata::default()));
+        registry.set_service_settings(0, &created, Some(ServiceMetadata::default()));
         add_instance(&mut registry, &used, 1);
         add_instance(&mut registry, &used, 2);
         add_instance(&mut registry, &used, 2);
@@ -271,7 +271,7 @@ mod tests {
         assert!(!registry.is_listed(&used));
         registry.deregister(1, &key("", "g", "never"), &Endpoint::new("10.0.0.1", 2, ""));
         assert_eq!(listed_names(&registry, "", None), ["g@@made"]);
-        registry.set_service(60_002, &created, None);
+        registry.set_service_settings(60_002, &created, None);
         assert_eq!(
             (registry.listed_service_count(), listed_names(&registry, "", None)),
             (0, vec![])

@@ -6,22 +6,22 @@ use super::super::bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record, RecordBody};
 use super::super::service::{Entry, Service};
-use super::super::stamp::{Stamp, StampClock};
+use super::super::stamp::{Timestamp, TimestampClock};
 use super::service_index::ServiceIndex;
 use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
 
 impl Registry {
-    pub(crate) fn entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
+    pub(crate) fn instance_entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
         self.services.get(service)?.entries.get(endpoint)
     }
 
-    pub(in crate::naming) fn own_record(
+    pub(in crate::naming) fn local_record(
         &self,
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
     ) -> Option<&Record> {
-        self.entry(service, endpoint)?.record(self.local_origin, owner)
+        self.instance_entry(service, endpoint)?.record(self.local_origin, owner)
     }
 
     /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing
@@ -64,7 +64,7 @@ impl Registry {
     }
 
     /// Writes a record of this node with a timestamp above those of all known records of the instance.
-    pub(in crate::naming) fn write_winning_record(
+    pub(in crate::naming) fn write_superseding_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
@@ -73,11 +73,11 @@ impl Registry {
         body: RecordBody,
     ) {
         let highest = self
-            .entry(service, endpoint)
-            .map(Entry::highest_stamp)
+            .instance_entry(service, endpoint)
+            .map(Entry::highest_timestamp)
             .unwrap_or_default();
-        let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
+        let stamp = self.clocks.records.next_timestamp(now_ms, highest);
+        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
     /// Changes the entry of an instance and emits events if readers see a difference. The new timestamp of
@@ -87,7 +87,7 @@ impl Registry {
         now_ms: u64,
         key: &ServiceKey,
         endpoint: &Endpoint,
-        stamp: Stamp,
+        stamp: Timestamp,
         edit: impl FnOnce(&mut Entry),
     ) {
         let started = self.clocks.lists.now(now_ms);
@@ -103,11 +103,11 @@ impl Registry {
     }
 
     /// Raises the timestamp of a service after a visible change and emits the event.
-    pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
+    pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Timestamp) {
         if let Some(service) = self.services.get_mut(key) {
             self.index.on_service_changed(key);
             let restamped = (!self.is_single_node).then_some(&mut self.restamped);
-            self.events.push(bump_stamp(
+            self.events.push(bump_timestamp(
                 &mut self.clocks.lists,
                 now_ms,
                 service,
@@ -141,7 +141,7 @@ impl Registry {
 pub(in crate::naming) struct ViewUpdater<'a> {
     pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
-    pub(in crate::naming) clock: &'a mut StampClock,
+    pub(in crate::naming) clock: &'a mut TimestampClock,
     /// Services whose new timestamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
@@ -153,7 +153,7 @@ impl ViewUpdater<'_> {
         now_ms: u64,
         service: &mut Service,
         endpoint: &Endpoint,
-        stamp: Stamp,
+        stamp: Timestamp,
         edit: impl FnOnce(&mut Entry),
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
@@ -181,7 +181,7 @@ impl ViewUpdater<'_> {
             self.index.on_service_changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
-                .push(bump_stamp(self.clock, now_ms, service, stamp, restamped));
+                .push(bump_timestamp(self.clock, now_ms, service, stamp, restamped));
         } else if edited.is_replaced {
             self.events.push(RegistryEvent::Replaced(service.key.clone()));
         }
@@ -189,11 +189,11 @@ impl ViewUpdater<'_> {
 }
 
 /// Gives a service a new timestamp after a visible change, and returns the event.
-fn bump_stamp(
-    clock: &mut StampClock,
+fn bump_timestamp(
+    clock: &mut TimestampClock,
     now_ms: u64,
     service: &mut Service,
-    at_least: Stamp,
+    at_least: Timestamp,
     restamped: Option<&mut Vec<ServiceKey>>,
 ) -> RegistryEvent {
     clock.observe(now_ms, at_least);
@@ -202,9 +202,9 @@ fn bump_stamp(
     } else {
         // The timestamp must also exceed `at_least`, because another node may serve different content under
         // that timestamp.
-        clock.next_stamp(now_ms, service.stamp.max(at_least))
+        clock.next_timestamp(now_ms, service.stamp.max(at_least))
     };
-    service.content_stamp = service.stamp;
+    service.content_timestamp = service.stamp;
     if let Some(restamped) = restamped
         && !std::mem::replace(&mut service.is_restamped, true)
     {

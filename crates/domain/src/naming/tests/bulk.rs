@@ -15,7 +15,7 @@ fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
     register_instances(&mut a, &connection("c"), 5_000);
     replicate_changes(1, &a, &mut b);
     let mut steps = 0;
-    while b.drop_origin(2, LOCAL_ORIGIN) == DropProgress::More {
+    while b.drop_records_of_origin(2, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {
         steps += 1;
         assert_eq!(
             b.contiguous_revision(LOCAL_ORIGIN),
@@ -25,9 +25,9 @@ fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
         assert_eq!(b.bucket_page(LOCAL_ORIGIN, 0, None).through, Revision::default());
     }
     assert!((3..=5).contains(&steps), "{steps} steps");
-    assert_eq!(b.origins().count(), 0);
+    assert_eq!(b.replicated_origins().count(), 0);
     assert_eq!(b.instance_count(), 0);
-    assert!(!b.take_changed_stamps().is_empty());
+    assert!(!b.take_changed_timestamps().is_empty());
 }
 
 #[test]
@@ -35,11 +35,11 @@ fn peer_recovering_while_its_records_are_dropped_is_resynced() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 3_000);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.drop_origin(2, LOCAL_ORIGIN), DropProgress::More);
+    assert_eq!(b.drop_records_of_origin(2, LOCAL_ORIGIN), ReplicaRemovalProgress::More);
     // The changes are sent as to a peer that has no instance records yet.
     assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
-    while b.drop_origin(4, LOCAL_ORIGIN) == DropProgress::More {}
+    while b.drop_records_of_origin(4, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}
     assert_eq!(
         b.instance_count(),
         0,
@@ -56,12 +56,12 @@ fn tombstone_hiding_record_survives_bulk_drop() {
     a.deregister(2, &service("covered"), &endpoint_with_port(1));
     replicate_changes(3, &a, &mut b);
     let known = b.contiguous_revision(LOCAL_ORIGIN);
-    let mut dropped = b.drop_origin(4, LOCAL_ORIGIN);
-    while dropped == DropProgress::More {
-        dropped = b.drop_origin(4, LOCAL_ORIGIN);
+    let mut dropped = b.drop_records_of_origin(4, LOCAL_ORIGIN);
+    while dropped == ReplicaRemovalProgress::More {
+        dropped = b.drop_records_of_origin(4, LOCAL_ORIGIN);
     }
-    assert_eq!(dropped, DropProgress::TombstonesRemain);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
+    assert_eq!(dropped, ReplicaRemovalProgress::TombstonesRemain);
+    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
     assert_eq!(visible_instances(&b, "covered"), []);
 }
 
@@ -86,7 +86,7 @@ fn deadline_renewal_applies_only_to_existing_visible_instances() {
     replicate_changes(1, &a, &mut b);
     b.deregister(2, &service("s"), &endpoint_with_port(2));
     replicate_changes(3, &b, &mut a);
-    a.renew_deadlines(10_000);
+    a.renew_heartbeat_deadlines(10_000);
     register(&mut a, 12_000, &Owner::Heartbeats, "s", 3);
     let tick_until = |a: &mut Registry, to_ms: u64| {
         (0..=to_ms).step_by(100).for_each(|now| {
@@ -97,9 +97,9 @@ fn deadline_renewal_applies_only_to_existing_visible_instances() {
     assert_eq!(visible_instances(&a, "s"), [(1, true), (3, true)]);
     tick_until(&mut a, 25_100);
     assert_eq!(visible_instances(&a, "s"), [(1, false), (3, true)]);
-    assert_eq!(a.own_record_count(), 3);
+    assert_eq!(a.local_record_count(), 3);
     tick_until(&mut a, 30_100);
-    assert_eq!(a.own_record_count(), 2, "what is covered has no client");
+    assert_eq!(a.local_record_count(), 2, "what is covered has no client");
     tick_until(&mut a, 40_100);
     assert_eq!(visible_instances(&a, "s"), [(3, false)]);
 }
@@ -140,7 +140,7 @@ fn memory_is_released_after_burst() {
     for number in 0..20_000u16 {
         registry.disconnect(1, &Arc::from(format!("c{number}").as_str()));
     }
-    registry.shrink();
+    registry.shrink_to_fit();
     let room = registry.own.capacity();
     assert!(
         room <= 2 * 4_096,
@@ -152,7 +152,7 @@ fn memory_is_released_after_burst() {
     register_instances(&mut registry, &connection("again"), 100);
     assert_eq!(
         (
-            registry.own_record_count(),
+            registry.local_record_count(),
             registry.instance_count_of_connection("stays"),
             registry.instance_count_of_connection("again")
         ),
@@ -169,7 +169,7 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     }
     register(&mut a, 0, &connection("d"), "s", 10);
     copy_bucket(1, &a, &mut b, bucket);
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.local_records_digest()));
     // Instances are removed before the first page and after the last one, and added anywhere.
     for port in [2, 20, 38] {
         a.deregister_grpc(2, &"c".into(), &service("s"), &endpoint_with_port(port));
@@ -192,12 +192,12 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     }
     assert_ne!(
         b.origin_digest(LOCAL_ORIGIN),
-        Some(a.own_digest()),
+        Some(a.local_records_digest()),
         "the first page is older"
     );
     copy_bucket(6, &a, &mut b, bucket);
     b.finish_full_sync(LOCAL_ORIGIN, through);
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.local_records_digest()));
 }
 
 #[test]
@@ -215,7 +215,7 @@ fn replicated_records_use_capacity_and_are_never_rejected() {
         2,
         "only own records count for the minimum"
     );
-    while b.drop_origin(3, LOCAL_ORIGIN) == DropProgress::More {}
+    while b.drop_records_of_origin(3, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}
     assert!(b.remaining_capacity(0) > 20);
 }
 

@@ -4,7 +4,7 @@ use super::{ApplyError, PendingChanges};
 use crate::ai::change::VersionChange;
 use crate::follow::SyncEdit;
 use crate::kinds::StoredKind;
-use crate::state::audit::{Record, limit_name, webhook_name};
+use crate::state::audit::{Record, describe_client_limit, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
 use crate::state::rows::{follow, naming, resource};
 
@@ -22,13 +22,13 @@ pub(super) fn audit_target(
             let stored = row.map(|row| naming::read_switch(key, row)).transpose()?;
             stored.and_then(|(_, value)| match StoredKind::from_switch_name(name) {
                 StoredKind::Webhook => webhook_name(&value),
-                StoredKind::ClientLimit => limit_name(name, &value),
+                StoredKind::ClientLimit => describe_client_limit(name, &value),
                 _ => None,
             })
         }
         Command::Follow(edit) if matches!(**edit, SyncEdit::SetPhase(_) | SyncEdit::Confirm) => {
-            let row = pending.read(follow::SYNC_TASK, follow::task_key())?;
-            let stored = row.map(follow::read_task).transpose()?;
+            let row = pending.read(follow::SYNC_TASK, follow::sync_task_key())?;
+            let stored = row.map(follow::read_sync_task).transpose()?;
             stored.map(|(task, _)| task.address())
         }
         _ => None,

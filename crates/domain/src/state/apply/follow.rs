@@ -20,8 +20,8 @@ impl State {
         edit: SyncEdit,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let before = pending.read(rows::SYNC_TASK, rows::task_key())?;
-        let before = before.map(rows::read_task).transpose()?;
+        let before = pending.read(rows::SYNC_TASK, rows::sync_task_key())?;
+        let before = before.map(rows::read_sync_task).transpose()?;
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
                 if let Err(rejection) =
@@ -32,7 +32,7 @@ impl State {
                 task.confirmed = before.confirmed;
             }
             let report = before.map(|(_, report)| report).unwrap_or_default();
-            return put_task(pending, &task, &report);
+            return put_sync_task(pending, &task, &report);
         }
         let Some((mut task, report)) = before else {
             let is_base = |(_, note): &(SyncKey, Option<SyncRecord>)| {
@@ -51,26 +51,26 @@ impl State {
             SyncEdit::Begin(_) => {}
             SyncEdit::SetPhase(phase) => {
                 task.phase = phase;
-                return put_task(pending, &task, &report);
+                return put_sync_task(pending, &task, &report);
             }
             SyncEdit::Confirm => {
                 task.confirmed += 1;
-                return put_task(pending, &task, &report);
+                return put_sync_task(pending, &task, &report);
             }
-            SyncEdit::Report(report) => return put_task(pending, &task, &report),
+            SyncEdit::Report(report) => return put_sync_task(pending, &task, &report),
             SyncEdit::PutRecords(notes) => return put_sync_records(pending, notes),
-            SyncEdit::Copy(copies) => put_synced_instances(pending, copies, index)?,
+            SyncEdit::Copy(copies) => put_mirrored_instances(pending, copies, index)?,
             SyncEdit::End => {
                 // Since feature level 5, the last-synced state is kept after the sync ends, for later imports
                 // and exports.
                 let notes =
                     (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
-                for table in notes.into_iter().chain([rows::SYNCED_INSTANCES]) {
+                for table in notes.into_iter().chain([rows::MIRRORED_INSTANCES]) {
                     if pending.naming.has_key_with_prefix(&self.tables, table, &[])? {
                         return Ok(Outcome::FollowRefused(SyncEditRejection::NotEmpty));
                     }
                 }
-                pending.write(rows::SYNC_TASK, rows::task_key(), None)?;
+                pending.write(rows::SYNC_TASK, rows::sync_task_key(), None)?;
                 pending.sync_task = Some(None);
             }
         }
@@ -79,7 +79,7 @@ impl State {
 }
 
 /// Stores or removes mirrored instances, and emits a naming event for each.
-fn put_synced_instances(
+fn put_mirrored_instances(
     pending: &mut PendingChanges,
     copies: Vec<(ServiceKey, Endpoint, Option<Registered>)>,
     index: Index,
@@ -87,7 +87,7 @@ fn put_synced_instances(
     for (service, endpoint, value) in copies {
         let key = naming::endpoint_key(&service, &endpoint);
         pending.write(
-            rows::SYNCED_INSTANCES,
+            rows::MIRRORED_INSTANCES,
             key,
             value.as_ref().map(naming::encode_instance),
         )?;
@@ -115,11 +115,11 @@ fn put_sync_records(
     Ok(Outcome::FollowDone)
 }
 
-fn put_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
+fn put_sync_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
     pending.write(
         rows::SYNC_TASK,
-        rows::task_key(),
-        Some(rows::encode_task(task, report)),
+        rows::sync_task_key(),
+        Some(rows::encode_sync_task(task, report)),
     )?;
     pending.sync_task = Some(Some(Arc::new(task.clone())));
     Ok(Outcome::FollowDone)

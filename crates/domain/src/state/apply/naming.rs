@@ -120,7 +120,7 @@ impl PendingChanges {
 }
 
 impl State {
-    pub(super) fn execute_naming(
+    pub(super) fn execute_naming_command(
         &self,
         pending: &mut PendingChanges,
         command: NamingCommand,
@@ -142,7 +142,7 @@ impl State {
                 expected,
             } => self.put_switch(pending, name, value, expected, index),
             NamingCommand::ServiceCreate { service, settings } => {
-                if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
+                if self.has_instances(pending, &service)? || self.read_service_settings(pending, &service)?.is_some() {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
                 write_service(pending, service, settings, index)?;
@@ -155,7 +155,7 @@ impl State {
                 if self.has_instances(pending, &service)? {
                     return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
                 }
-                if self.service(pending, &service)?.is_none() {
+                if self.read_service_settings(pending, &service)?.is_none() {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Missing));
                 }
                 self.remove_service(pending, &service, index)?;
@@ -219,11 +219,11 @@ impl State {
         persistent: StoredInstance,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let settings = self.service(pending, &service)?;
+        let settings = self.read_service_settings(pending, &service)?;
         if settings.is_some_and(|(set, _)| set.ephemeral) {
             return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
-        let before = self.instance(pending, &service, &endpoint)?;
+        let before = self.read_persistent_instance(pending, &service, &endpoint)?;
         if before.as_ref() != Some(&persistent) {
             write_instance(pending, service, endpoint, Some(persistent), index)?;
         }
@@ -237,7 +237,7 @@ impl State {
         endpoint: Endpoint,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let there = self.instance(pending, &service, &endpoint)?.is_some();
+        let there = self.read_persistent_instance(pending, &service, &endpoint)?.is_some();
         if there {
             write_instance(pending, service, endpoint, None, index)?;
         }
@@ -252,7 +252,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, endpoint, healthy) in results {
-            let before = self.instance(pending, &service, &endpoint)?;
+            let before = self.read_persistent_instance(pending, &service, &endpoint)?;
             let Some(before) = before.filter(|before| before.healthy != healthy) else {
                 continue;
             };
@@ -270,7 +270,7 @@ impl State {
         mut set: ServiceMetadata,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        if let Some((before, _)) = self.service(pending, &service)? {
+        if let Some((before, _)) = self.read_service_settings(pending, &service)? {
             set.ephemeral = before.ephemeral;
             set.awaits_instances |= before.awaits_instances;
         } else if set.ephemeral && self.has_instances(pending, &service)? {
@@ -289,7 +289,7 @@ impl State {
         ephemeral: bool,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let settings = match self.service(pending, &service)? {
+        let settings = match self.read_service_settings(pending, &service)? {
             Some((settings, _)) => settings,
             None if ephemeral && self.has_instances(pending, &service)? => {
                 return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
@@ -364,7 +364,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, seen) in services {
-            let settings = self.service(pending, &service)?;
+            let settings = self.read_service_settings(pending, &service)?;
             let Some((mut set, _)) = settings.filter(|(_, changed)| *changed <= seen) else {
                 continue;
             };
@@ -425,7 +425,7 @@ impl State {
             .has_key_with_prefix(&self.tables, rows::INSTANCES, &parts)?)
     }
 
-    fn service(
+    fn read_service_settings(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -435,7 +435,7 @@ impl State {
         Ok(row.map(rows::read_service).transpose()?)
     }
 
-    fn instance(
+    fn read_persistent_instance(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -523,7 +523,7 @@ fn may_stay_offline_without_override(
 ) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
     if pending
-        .read(crate::kinds::tables::SYNCED_INSTANCES, key.clone())?
+        .read(crate::kinds::tables::MIRRORED_INSTANCES, key.clone())?
         .is_some()
     {
         return Ok(true);

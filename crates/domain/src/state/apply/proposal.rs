@@ -44,7 +44,7 @@ impl Rules {
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(wanted) => {
-                    !self.is_replacement_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                    !self.are_new_rules_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
                 }
                 _ => false,
             },
@@ -75,13 +75,13 @@ impl State {
             AuthorType::Program => false,
             AuthorType::Person => {
                 let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
-                !author.emergency.is_empty() && self.query_directory(pending, has_role)
+                !author.emergency.is_empty() && self.query_user_directory(pending, has_role)
             }
         };
         if !is_emergency {
             return Approval::Missing;
         }
-        for authorship in authorships(command) {
+        for authorship in change_authors_mut(command) {
             authorship.message = match &*authorship.message {
                 "" => emergency_reason(author),
                 reason => format!("{}; {reason}", emergency_reason(author)),
@@ -91,7 +91,7 @@ impl State {
     }
 
     /// Queries users and permissions, including changes made by the log entries being applied.
-    fn query_directory<Answer>(
+    fn query_user_directory<Answer>(
         &self,
         pending: &PendingChanges,
         question: impl FnOnce(&Directory) -> Answer,
@@ -111,7 +111,7 @@ impl State {
         question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
         let has_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
-        self.query_directory(pending, |directory| {
+        self.query_user_directory(pending, |directory| {
             question(ApprovalContext {
                 directory,
                 now_ms,
@@ -138,7 +138,7 @@ impl State {
             address: &author.address,
             is_person: author.author_type == AuthorType::Person && created.is_some(),
             since: created
-                .max(login.map(rows::read_credential_index))
+                .max(login.map(rows::read_credential_change_index))
                 .unwrap_or_default(),
             now_ms: author.now_ms,
         };
@@ -163,7 +163,7 @@ impl State {
                 edit => self.change_proposal(pending, edit, (configs, texts), who, index),
             };
         };
-        if let Err(rejection) = self.proposals.check_open_limit(who.name, account) {
+        if let Err(rejection) = self.proposals.check_open_proposal_limit(who.name, account) {
             return Ok(Outcome::ProposalRefused(rejection));
         }
         let mut proposal = Proposal::open(index.0, reason, configs, who);
@@ -224,7 +224,7 @@ impl State {
                 }
             }
             Edit::DropTexts { .. } if !was_open => {
-                self.drop_contents(pending, id)?;
+                self.drop_proposal_contents(pending, id)?;
                 return Ok(Outcome::ProposalDone(id));
             }
             Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalError::Superseded),
@@ -233,7 +233,7 @@ impl State {
                 reason,
                 time,
                 ..
-            } => proposal.check_open_revision(Some(revision)).map(|()| {
+            } => proposal.ensure_open_at_revision(Some(revision)).map(|()| {
                 proposal.reason = reason;
                 proposal.configs = configs;
                 proposal.add_editor(who);
@@ -244,7 +244,7 @@ impl State {
                     proposal.has_publish_permission(who.name, people)
                 });
                 proposal
-                    .check_open_revision(Some(revision))
+                    .ensure_open_at_revision(Some(revision))
                     .and_then(|()| proposal.approve(who, may_write))
             }
             edit => apply_proposal_edit(&mut proposal, edit, who, index),
@@ -311,12 +311,12 @@ impl State {
             pending.write(rows::PROPOSALS, rows::key(surplus), None)?;
         }
         while let Some(surplus) = self.proposals.next_content_to_drop(proposal.id) {
-            self.drop_contents(pending, surplus)?;
+            self.drop_proposal_contents(pending, surplus)?;
         }
         Ok(())
     }
 
-    fn drop_contents(&mut self, pending: &mut PendingChanges, id: u64) -> Result<(), ApplyError> {
+    fn drop_proposal_contents(&mut self, pending: &mut PendingChanges, id: u64) -> Result<(), ApplyError> {
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), None)?;
         let Some(mut proposal) = read_proposal(pending, id)? else {
             self.proposals.remove(id);
@@ -375,7 +375,7 @@ impl State {
         who: Actor<'_>,
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
-        let checked = proposal.check_open_revision(Some(revision));
+        let checked = proposal.ensure_open_at_revision(Some(revision));
         if let Err(rejection) =
             checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
@@ -402,7 +402,7 @@ impl State {
                 let put = Command::Resource(Box::new(put));
                 self.execute_and_audit(pending, put, Some(author), Approval::NotRequired, index)?
             }
-            None => self.publish_steps(pending, proposal, rows::read_contents(texts)?, who, index)?,
+            None => self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?,
         };
         if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
             return Ok(Some(outcome));
@@ -411,7 +411,7 @@ impl State {
         Ok(None)
     }
 
-    fn publish_steps(
+    fn publish_proposed_configs(
         &mut self,
         pending: &mut PendingChanges,
         proposal: &Proposal,
@@ -428,7 +428,7 @@ impl State {
                 step.expected = Md5::from_hex(&proposed.old_md5)
                     .map_or(StepPrecondition::Absent, StepPrecondition::Content);
             }
-            annotate_step(step, proposal, who);
+            add_proposal_details_to_step(step, proposal, who);
         }
         self.apply_config_batch(pending, &steps, index)
     }
@@ -456,7 +456,7 @@ impl State {
             {
                 return Err(ProposalError::NotApproved);
             }
-            match is_due && !proposal.scheduler_may_publish(people) {
+            match is_due && !proposal.scheduling_user_may_publish(people) {
                 true => Err(ProposalError::NotAllowed),
                 false => Ok(()),
             }
@@ -511,7 +511,7 @@ pub(super) fn record_credential_change(
 ) -> Result<(), ApplyError> {
     let (user, row) = match edit {
         AccessEdit::SetPassword { user, .. } | AccessEdit::Link { user, .. } => {
-            (user, Some(rows::encode_credential_index(index.0)))
+            (user, Some(rows::encode_credential_change_index(index.0)))
         }
         AccessEdit::DeleteUser(user) => (user, None),
         _ => return Ok(()),
@@ -545,26 +545,26 @@ fn apply_proposal_edit(
 ) -> Result<(), ProposalError> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
-            proposal.check_open_revision(Some(revision))?;
+            proposal.ensure_open_at_revision(Some(revision))?;
             proposal.revise(index.0, time, who);
         }
         Edit::Reject { text, .. } => {
-            proposal.check_open_revision(None)?;
+            proposal.ensure_open_at_revision(None)?;
             proposal.reject(text, who);
         }
         Edit::Withdraw { .. } => {
-            proposal.check_open_revision(None)?;
+            proposal.ensure_open_at_revision(None)?;
             proposal.finish(ProposalStatus::Withdrawn, who);
         }
         Edit::Comment { text, .. } => proposal.add_comment(text, who)?,
         Edit::Fail { revision, why, .. } => {
-            proposal.check_open_revision(Some(revision))?;
+            proposal.ensure_open_at_revision(Some(revision))?;
             proposal.schedule = None;
             proposal.error = why;
         }
         Edit::Close { revision, .. } => {
-            proposal.check_open_revision(Some(revision))?;
-            proposal.close(who);
+            proposal.ensure_open_at_revision(Some(revision))?;
+            proposal.close_as_outdated(who);
         }
         // The contents of an open proposal cannot be dropped.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
@@ -580,7 +580,7 @@ fn apply_proposal_edit(
 
 /// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
 /// the proposal.
-fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
+fn add_proposal_details_to_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;
     who.name.clone_into(&mut authorship.user);
@@ -602,7 +602,7 @@ fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     };
 }
 
-fn authorships(command: &mut Command) -> Vec<&mut Authorship> {
+fn change_authors_mut(command: &mut Command) -> Vec<&mut Authorship> {
     match command {
         Command::ConfigPut(publish) => vec![&mut publish.authorship],
         Command::ConfigRemove(removal) => vec![&mut removal.authorship],

@@ -3,7 +3,7 @@
 use super::{ApplyError, PendingChanges, epoch_day};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{RetainedRow, State, TRIM_ROWS_MAX, is_sole_voter, rows};
+use crate::state::{HistoryRetentionBoundary, State, TRIM_ROWS_MAX, is_sole_voter, rows};
 
 /// The key at which the next trim starts scanning the by-day index of the config history. Without this
 /// cursor, each trim would scan the tombstones of all earlier trims.
@@ -25,7 +25,7 @@ impl State {
         pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
-        retained: Option<RetainedRow>,
+        retained: Option<HistoryRetentionBoundary>,
     ) -> Result<Outcome, ApplyError> {
         let removed = self.remove_history_rows(pending, before_ms, rows_max, retained);
         removed.or_else(|fault| self.stop_trim_on_corruption(fault))
@@ -61,7 +61,7 @@ impl State {
         pending: &mut PendingChanges,
         before_ms: i64,
         rows_max: u32,
-        retained: Option<RetainedRow>,
+        retained: Option<HistoryRetentionBoundary>,
     ) -> Result<Outcome, ApplyError> {
         let end_day = epoch_day(before_ms);
         let steps_max = rows_max.min(TRIM_ROWS_MAX);
@@ -70,16 +70,16 @@ impl State {
         let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
         for day_row in self.tables.view().scan_range(rows::HISTORY_DAYS, &from..&end) {
             let (day_key, _) = day_row?;
-            let (_, key) = rows::read_day_key(&day_key)?;
+            let (_, key) = rows::read_history_day_key(&day_key)?;
             self.trim_from.0 = day_key.to_vec();
             if steps >= steps_max {
                 more = true;
                 break;
             }
-            let mut change = self.history_head(pending, &key, self.reader.get(&key).as_deref())?;
+            let mut change = self.history_row_range(pending, &key, self.reader.get(&key).as_deref())?;
             let head = &mut change.now;
             while !head.is_empty() && steps < steps_max {
-                let oldest = self.history_position(&key, head.oldest)?;
+                let oldest = self.history_row_id_and_day(&key, head.oldest)?;
                 if oldest.day >= end_day {
                     break;
                 }
@@ -88,7 +88,7 @@ impl State {
                     let day = retained.day.max(end_day);
                     pending
                         .batch
-                        .put(rows::HISTORY_DAYS, &rows::day_key(day, &key), []);
+                        .put(rows::HISTORY_DAYS, &rows::history_day_key(day, &key), []);
                     break;
                 }
                 pending
@@ -98,7 +98,7 @@ impl State {
                 (rows, steps) = (rows + 1, steps + 1);
             }
             let unsure = steps >= steps_max && !head.is_empty();
-            *head = head.normalized();
+            *head = head.reset_if_empty();
             pending.heads.insert(key, change);
             if unsure {
                 more = true;
@@ -118,7 +118,7 @@ impl State {
         rows_max: u32,
     ) -> Result<Outcome, ApplyError> {
         let mut rows = 0;
-        let head = self.audit.head();
+        let head = self.audit.row_range();
         for number in head.oldest..head.next {
             let row = self.tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
             let record = row.map(rows::audit::read_record).transpose()?;
@@ -134,12 +134,12 @@ impl State {
         Ok(Outcome::HistoryTrimmed { rows, more: false })
     }
 
-    fn history_position(&self, key: &ConfigKey, sequence: u64) -> Result<RetainedRow, ApplyError> {
+    fn history_row_id_and_day(&self, key: &ConfigKey, sequence: u64) -> Result<HistoryRetentionBoundary, ApplyError> {
         let row = self
             .tables
             .get(rows::HISTORY, &rows::history_key(key, sequence))?;
         // A damaged row that an operator has discarded is treated as the oldest history row.
-        let position = row.map(rows::read_history_position).transpose()?;
-        Ok(position.unwrap_or(RetainedRow { id: 0, day: 0 }))
+        let position = row.map(rows::read_history_id_and_day).transpose()?;
+        Ok(position.unwrap_or(HistoryRetentionBoundary { id: 0, day: 0 }))
     }
 }

@@ -24,7 +24,7 @@ pub(super) fn uses_external_accounts(edit: &DirectoryEdit) -> bool {
 }
 
 /// Returns the kind of object that an edit deletes or revokes. Locking a user counts as deleting the user.
-pub(super) fn removed_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
+pub(super) fn deleted_object_kind(edit: &DirectoryEdit) -> Option<StoredKind> {
     match edit {
         DirectoryEdit::DeleteUser(_)
         | DirectoryEdit::LockUser { locked: true, .. }

@@ -11,7 +11,7 @@ use super::naming::{
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
-    BaseMd5s, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
+    LastSyncedMd5Pair, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
     SyncTask,
 };
 use crate::model::{Endpoint, Md5, ServiceKey};
@@ -25,7 +25,7 @@ pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
             notes: notes.iter().map(sync_entry_to_wire).collect(),
         }),
         SyncEdit::Copy(copies) => Wire::Copies(wire::FollowCopies {
-            copies: copies.iter().map(synced_instance_to_wire).collect(),
+            copies: copies.iter().map(mirrored_instance_to_wire).collect(),
         }),
         SyncEdit::Report(report) => Wire::Report(report.to_string()),
         SyncEdit::End => Wire::End(true),
@@ -39,7 +39,7 @@ pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<SyncEdit, CommandError
         Wire::Turn(phase) => SyncEdit::SetPhase(phase_from_wire(phase)?),
         Wire::Confirm(_) => SyncEdit::Confirm,
         Wire::Notes(notes) => SyncEdit::PutRecords(convert_batch(notes.notes, sync_entry_from_wire)?),
-        Wire::Copies(copies) => SyncEdit::Copy(convert_batch(copies.copies, synced_instance_from_wire)?),
+        Wire::Copies(copies) => SyncEdit::Copy(convert_batch(copies.copies, mirrored_instance_from_wire)?),
         Wire::Report(report) => SyncEdit::Report(check_string_length(report)?),
         Wire::End(_) => SyncEdit::End,
     })
@@ -185,7 +185,7 @@ pub(in crate::state) fn sync_record_from_wire(
     }
     let lost = (!memory.lost.is_empty()).then(|| md5_from_wire(&memory.lost));
     Ok(SyncRecord::InSync {
-        md5s: BaseMd5s {
+        md5s: LastSyncedMd5Pair {
             remote: md5_from_wire(&memory.theirs)?,
             local: md5_from_wire(&memory.ours)?,
         },
@@ -194,7 +194,7 @@ pub(in crate::state) fn sync_record_from_wire(
     })
 }
 
-fn synced_instance_to_wire(
+fn mirrored_instance_to_wire(
     (service, endpoint, copy): &(ServiceKey, Endpoint, Option<Registered>),
 ) -> wire::FollowCopy {
     wire::FollowCopy {
@@ -203,7 +203,7 @@ fn synced_instance_to_wire(
     }
 }
 
-fn synced_instance_from_wire(
+fn mirrored_instance_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
     let place = copy
@@ -229,7 +229,7 @@ mod tests {
             ServiceKey::new(&dev, "g", "s"),
             Endpoint::new("10.0.0.1", 80, "c"),
         );
-        let agreed = BaseMd5s {
+        let agreed = LastSyncedMd5Pair {
             remote: Md5([1; 16]),
             local: Md5([2; 16]),
         };
@@ -259,12 +259,12 @@ mod tests {
             SyncEdit::PutRecords(vec![
                 (
                     config.clone(),
-                    Some(SyncRecord::from_sync_base(agreed, RegistryId(7))),
+                    Some(SyncRecord::from_last_synced_entry(agreed, RegistryId(7))),
                 ),
                 (
                     SyncKey::Namespace(dev.clone()),
-                    Some(SyncRecord::from_sync_base(
-                        BaseMd5s::NAMESPACE_EXISTS,
+                    Some(SyncRecord::from_last_synced_entry(
+                        LastSyncedMd5Pair::NAMESPACE_EXISTS,
                         RegistryId(7),
                     )),
                 ),

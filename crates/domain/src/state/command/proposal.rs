@@ -36,7 +36,7 @@ impl ProposalEdit {
             Some(put) => vec![ProposedChange::from_ai_resource_write(put)],
             None => {
                 let of_step = |step| ProposedChange {
-                    subject: self.subject().map(str::to_owned),
+                    subject: self.mcp_server_or_agent_name().map(str::to_owned),
                     ..ProposedChange::from_batch_step(step)
                 };
                 self.steps.iter().map(of_step).collect()
@@ -44,22 +44,22 @@ impl ProposalEdit {
         }
     }
 
-    fn subject(&self) -> Option<&str> {
+    fn mcp_server_or_agent_name(&self) -> Option<&str> {
         match &self.edit {
             Edit::Open { subject, .. } => subject.as_deref(),
             _ => None,
         }
     }
 
-    pub(super) fn uses_proposal_checks(&self) -> bool {
+    pub(super) fn requires_feature_level_4(&self) -> bool {
         self.resource.is_some()
-            || self.subject().is_some()
+            || self.mcp_server_or_agent_name().is_some()
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
     }
 
     /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or leads to
     /// a removal. An approval is accepted too, because it does not identify the change and adds only a name.
-    pub(super) fn frees_space(&self) -> bool {
+    pub(super) fn is_allowed_on_full_disk(&self) -> bool {
         let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
         match &self.edit {
             Edit::Open { .. } | Edit::Revise { .. } => match &self.resource {

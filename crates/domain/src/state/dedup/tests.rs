@@ -96,7 +96,7 @@ fn extreme_counters_and_watermarks_are_harmless() {
         sessions
             .get(NodeId(1))
             .expect("a session")
-            .block_outcomes(u64::MAX / OUTCOME_BLOCK_SIZE)
+            .outcomes_in_block(u64::MAX / OUTCOME_BLOCK_SIZE)
             .count(),
         1
     );
@@ -155,7 +155,7 @@ fn changes_include_every_dirty_row() {
         );
         sessions.record_outcome(operation(1, 5, 1, counter), OUTCOME);
     }
-    let changes = sessions.take_changes();
+    let changes = sessions.take_dirty_rows();
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));
     assert_eq!(
         changes.blocks,
@@ -166,16 +166,16 @@ fn changes_include_every_dirty_row() {
         sessions.check_duplicate(operation(1, 5, 1, 201), 3),
         DedupResult::Fresh
     );
-    let changes = sessions.take_changes();
+    let changes = sessions.take_dirty_rows();
     assert_eq!(changes.sessions, BTreeSet::from([NodeId(1)]));
     assert_eq!(changes.blocks, BTreeSet::from([(NodeId(1), 0)]));
     assert_eq!(
         sessions
             .get(NodeId(1))
             .expect("a session")
-            .block_outcomes(0)
+            .outcomes_in_block(0)
             .count(),
         0
     );
-    assert_eq!(sessions.take_changes(), DirtyRows::default());
+    assert_eq!(sessions.take_dirty_rows(), DirtyRows::default());
 }

@@ -28,7 +28,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn audit_rows_from_number(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
+    pub fn audit_rows_from_id(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
         let tables = self.tables()?;
         let AuditRowRange { oldest, next } = read_audit_row_range(&tables)?;
         let numbers = (from.max(oldest)..next).take(rows_max);
@@ -69,7 +69,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn oldest_audit_ms(&self) -> Result<Option<i64>, ReadError> {
+    pub fn oldest_audit_time_ms(&self) -> Result<Option<i64>, ReadError> {
         let tables = self.tables()?;
         let head = read_audit_row_range(&tables)?;
         if head.oldest == head.next {
@@ -81,7 +81,7 @@ impl Reader {
 
 fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {
     let row = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-    Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
+    Ok(row.map(rows::audit::read_row_range).transpose()?.unwrap_or_default())
 }
 
 /// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.

@@ -11,8 +11,8 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn sync_task_with_report(&self) -> Result<Option<(SyncTask, SyncProgressJson)>, ReadError> {
-        let row = self.tables.get(rows::SYNC_TASK, &rows::task_key())?;
-        self.check_not_reloading(row.map(rows::read_task).transpose()?)
+        let row = self.tables.get(rows::SYNC_TASK, &rows::sync_task_key())?;
+        self.check_not_reloading(row.map(rows::read_sync_task).transpose()?)
     }
 
     /// Returns the keys of the configs that have gray versions.

@@ -112,7 +112,7 @@ impl Reader {
                 value: Some(rows::read_instance(row)?),
             });
         }
-        for row in tables.scan(follow::SYNCED_INSTANCES, &[]) {
+        for row in tables.scan(follow::MIRRORED_INSTANCES, &[]) {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_instance_key(&key)?;
             found(ReplicatedNamingValue::Copy {

@@ -39,7 +39,7 @@ impl Reader {
                 count
             }
             K::Variant => self.count_rows(tables::GRAY_VERSIONS, &[id])?,
-            K::History => self.count_rows(tables::HISTORY_HEADS, &[id])?,
+            K::History => self.count_rows(tables::HISTORY_RANGES, &[id])?,
             K::Prompt => self.count_rows(tables::AI_RESOURCES, &["prompt", id])?,
             K::Skill => self.count_rows(tables::AI_RESOURCES, &["skill", id])?,
             K::Service => self.count_rows(tables::SERVICES, &[id])?,

@@ -91,7 +91,7 @@ impl Reader {
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
                 for one in &proposal.configs {
-                    is_outdated = is_outdated || self.is_outdated(&proposal, one, &timed)?;
+                    is_outdated = is_outdated || self.is_change_outdated(&proposal, one, &timed)?;
                 }
                 is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
                     rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
@@ -141,13 +141,13 @@ impl Reader {
     }
 
     /// Whether the version that a proposed change is based on has been modified, or will never be published.
-    fn is_outdated(
+    fn is_change_outdated(
         &self,
         proposal: &Proposal,
         one: &ProposedChange,
         timed: &[Proposal],
     ) -> Result<bool, ReadError> {
-        if let Some(key) = one.resource() {
+        if let Some(key) = one.ai_resource_key() {
             let revision = self
                 .current_resource(&key)?
                 .map_or(0, |resource| resource.revision);
@@ -156,12 +156,12 @@ impl Reader {
         let live = self.current_version(one);
         let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
         Ok(!one.base_version_matches(live.as_ref())
-            && !self.predecessor_changes(proposal, one, timed).any(is_awaited))
+            && !self.earlier_scheduled_changes(proposal, one, timed).any(is_awaited))
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest
     /// first.
-    fn predecessor_changes<'a>(
+    fn earlier_scheduled_changes<'a>(
         &self,
         proposal: &'a Proposal,
         one: &'a ProposedChange,
@@ -184,7 +184,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn review_contents(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
+    pub fn contents_for_review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
         let Some(row) = self
             .tables
             .get(rows::PROPOSAL_CONTENTS, &rows::key(proposal.id))?
@@ -203,8 +203,8 @@ impl Reader {
             }
             let live = self.current_version(one);
             let mut text =
-                ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
-            text.is_outdated = self.is_outdated(proposal, one, &timed)?;
+                ProposedContent::from_config_change(one, publish_request_of_step(step), live.as_ref());
+            text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
                     // The content may still equal the base if only the attributes have changed.
@@ -213,13 +213,13 @@ impl Reader {
                 };
                 text.base = base.map(|content| lossy_text(&content));
             }
-            if let Some((id, _)) = self.predecessor_changes(proposal, one, &timed).last() {
+            if let Some((id, _)) = self.earlier_scheduled_changes(proposal, one, &timed).last() {
                 let steps = self.proposal_contents(id)?;
                 let same = steps
                     .iter()
                     .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(one));
                 let content = same
-                    .and_then(step_publish_request)
+                    .and_then(publish_request_of_step)
                     .map(|publish| lossy_text(&publish.content));
                 text.earlier = Some(EarlierScheduledChange { id, content });
             }
@@ -286,14 +286,14 @@ impl Reader {
         if let Some(due_ms) = proposal.scheduled_time_ms() {
             let then = self.approval_context(&directory, due_ms);
             let given = proposal.current_approvals(&self.approval_rules(), then).given;
-            if !proposal.scheduler_may_publish(then) || given < shown.given.min(shown.needed) {
+            if !proposal.scheduling_user_may_publish(then) || given < shown.given.min(shown.needed) {
                 warnings.push(Warning::PermissionsExpire);
             }
             let timed = self.scheduled_proposals()?;
             let earlier = proposal
                 .configs
                 .iter()
-                .filter_map(|one| self.predecessor_changes(proposal, one, &timed).last());
+                .filter_map(|one| self.earlier_scheduled_changes(proposal, one, &timed).last());
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
             warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
@@ -382,7 +382,7 @@ impl Reader {
             let since = self
                 .tables
                 .get(rows::CREDENTIAL_INDEXES, name.as_bytes())?
-                .map(rows::read_credential_index);
+                .map(rows::read_credential_change_index);
             missing -= u32::from(
                 since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
             );
@@ -421,7 +421,7 @@ impl Reader {
 }
 
 /// Returns the publish request of a batch step; `None` for a removal.
-fn step_publish_request(step: &Step) -> Option<&Publish> {
+fn publish_request_of_step(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),
         StepChange::Remove(_) => None,

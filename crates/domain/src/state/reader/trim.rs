@@ -6,11 +6,11 @@ use storage::{Table, TablesView};
 
 use super::{ReadError, Reader};
 use crate::state::apply::{day_end_ms, epoch_day};
-use crate::state::{RetainedRow, rows};
+use crate::state::{HistoryRetentionBoundary, rows};
 
 /// The oldest rows of the history, in the order in which a trim removes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct OldestHistory {
+pub struct HistoryTrimEstimate {
     /// Number of selected history rows.
     pub rows: u64,
     /// End of the day of the newest row, as Unix time in milliseconds.
@@ -26,7 +26,7 @@ impl Reader {
     pub fn oldest_history_day_end_ms(&self) -> Result<Option<i64>, ReadError> {
         let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
         let day = oldest
-            .map(|(day_key, _)| rows::read_day_key(&day_key))
+            .map(|(day_key, _)| rows::read_history_day_key(&day_key))
             .transpose()?;
         self.check_not_reloading(day.map(|(day, _)| day_end_ms(day)))
     }
@@ -36,19 +36,19 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn first_retained_row(&self, before_ms: i64) -> Result<Option<RetainedRow>, ReadError> {
+    pub fn first_unexpired_history_row(&self, before_ms: i64) -> Result<Option<HistoryRetentionBoundary>, ReadError> {
         let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
-        let mut first: Option<RetainedRow> = None;
+        let mut first: Option<HistoryRetentionBoundary> = None;
         for day_row in tables.scan_range(
             rows::HISTORY_DAYS,
             &first_day.to_be_bytes()..&u64::MAX.to_be_bytes(),
         ) {
-            let (day, key) = rows::read_day_key(&day_row?.0)?;
+            let (day, key) = rows::read_history_day_key(&day_row?.0)?;
             if first.is_some_and(|first| first.day < day) {
                 break;
             }
             for row in tables.scan(rows::HISTORY, &rows::history_prefix(&key)) {
-                let row = rows::read_history_position(row?.1)?;
+                let row = rows::read_history_id_and_day(row?.1)?;
                 if row.day == day && first.is_none_or(|first| row.id < first.id) {
                     first = Some(row);
                 }
@@ -64,7 +64,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn oldest_history(&self, bytes: u64) -> Result<Option<OldestHistory>, ReadError> {
+    pub fn estimate_history_trim(&self, bytes: u64) -> Result<Option<HistoryTrimEstimate>, ReadError> {
         let tables = self.tables()?;
         let mut days = BTreeMap::<u64, (u64, u64)>::new();
         for row in history_sizes(&tables) {
@@ -93,7 +93,7 @@ impl Reader {
                 }
             }
             let before_ms = day_end_ms(day);
-            return self.check_not_reloading(Some(OldestHistory { rows, before_ms }));
+            return self.check_not_reloading(Some(HistoryTrimEstimate { rows, before_ms }));
         }
         self.check_not_reloading(None)
     }

@@ -9,7 +9,7 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::access::{
-    Actions, ApiToken, DirectoryChange, ExternalUser, FormerSecret, PasswordHash, TokenHash, TokenSecrets,
+    Actions, ApiToken, DirectoryChange, ExternalUser, RetiredSecret, PasswordHash, TokenHash, TokenSecrets,
     User,
 };
 use crate::state::command::{account_from_wire, account_to_wire};
@@ -174,7 +174,7 @@ pub(in crate::state) fn read(table: Table, key: &[u8], row: Bytes) -> Result<Dir
         }
         AUTH_SETTINGS if key == OTHER_SECRETS_KEY => {
             let row = wire::TokenSecretsRow::decode(row).map_err(row_error("token secrets"))?;
-            let former = row.former.into_iter().map(|former| FormerSecret {
+            let former = row.former.into_iter().map(|former| RetiredSecret {
                 secret: former.secret.into(),
                 until_s: former.until_s,
             });

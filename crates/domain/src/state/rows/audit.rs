@@ -11,7 +11,7 @@ use crate::follow::reason_without_credentials;
 use crate::model::Md5;
 use crate::state::audit::{AuditRowRange, Record};
 
-pub(in crate::state) use crate::kinds::tables::{AUDIT, AUDIT_HEAD as HEAD};
+pub(in crate::state) use crate::kinds::tables::{AUDIT, AUDIT_RANGE as HEAD};
 
 pub(in crate::state) fn key(number: u64) -> [u8; 8] {
     number.to_be_bytes()
@@ -21,7 +21,7 @@ pub(in crate::state) fn read_key(key: &[u8]) -> Result<u64, RowError> {
     super::read_trailing_number(key, 0, "audit")
 }
 
-pub(in crate::state) fn encode_head(head: AuditRowRange) -> Bytes {
+pub(in crate::state) fn encode_row_range(head: AuditRowRange) -> Bytes {
     wire::AuditHead {
         oldest: head.oldest,
         next: head.next,
@@ -30,7 +30,7 @@ pub(in crate::state) fn encode_head(head: AuditRowRange) -> Bytes {
     .into()
 }
 
-pub(in crate::state) fn read_head(row: Bytes) -> Result<AuditRowRange, RowError> {
+pub(in crate::state) fn read_row_range(row: Bytes) -> Result<AuditRowRange, RowError> {
     let row = wire::AuditHead::decode(row).map_err(row_error("audit head"))?;
     if row.oldest > row.next {
         return Err(row_error("audit head")("the row range ends before it starts"));

@@ -11,10 +11,10 @@ use crate::follow::{SyncKey, SyncPhase, SyncProgressJson, SyncRecord, SyncTask};
 use crate::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use crate::state::command::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{SYNC_RECORDS, SYNC_TASK, SYNCED_INSTANCES};
+pub(in crate::state) use crate::kinds::tables::{SYNC_RECORDS, SYNC_TASK, MIRRORED_INSTANCES};
 
 /// The tables that store the state of a sync with a remote registry.
-pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, SYNCED_INSTANCES];
+pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, MIRRORED_INSTANCES];
 
 const TASK_TABLE_NAME: &str = "synced registry";
 const RECORDS_TABLE_NAME: &str = "sync records";
@@ -25,7 +25,7 @@ const PERSISTENT_INSTANCE_KEY_PREFIX: u8 = b'p';
 const REMOTE_COPY_KEY_PREFIX: u8 = b'm';
 const NAMESPACE_KEY_PREFIX: u8 = b'n';
 
-pub(in crate::state) fn encode_task(task: &SyncTask, report: &str) -> Bytes {
+pub(in crate::state) fn encode_sync_task(task: &SyncTask, report: &str) -> Bytes {
     let row = wire::FollowTaskRow {
         task: Some(task_to_wire(task)),
         report: report.to_owned(),
@@ -33,7 +33,7 @@ pub(in crate::state) fn encode_task(task: &SyncTask, report: &str) -> Bytes {
     row.encode_to_vec().into()
 }
 
-pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, SyncProgressJson), RowError> {
+pub(in crate::state) fn read_sync_task(row: Bytes) -> Result<(SyncTask, SyncProgressJson), RowError> {
     let row = wire::FollowTaskRow::decode(row).map_err(row_error(TASK_TABLE_NAME))?;
     let task = row
         .task
@@ -44,19 +44,19 @@ pub(in crate::state) fn read_task(row: Bytes) -> Result<(SyncTask, SyncProgressJ
 
 /// Strips the password, and any credentials in the address, from the registry sync task row.
 pub(in crate::state) fn strip_password(row: Bytes) -> Result<Bytes, RowError> {
-    let (mut followed, report) = read_task(row)?;
+    let (mut followed, report) = read_sync_task(row)?;
     followed.password = Box::default();
-    followed.url = followed.public_url().into();
-    Ok(encode_task(&followed, &report))
+    followed.url = followed.redacted_url().into();
+    Ok(encode_sync_task(&followed, &report))
 }
 
 /// Returns the registry sync task row for a restored cluster. The sync is paused until an operator resumes
 /// it, because the original cluster may still be syncing.
-pub(in crate::state) fn pause_task_for_restore(row: &Bytes) -> Bytes {
-    match read_task(row.clone()) {
+pub(in crate::state) fn pause_sync_for_restore(row: &Bytes) -> Bytes {
+    match read_sync_task(row.clone()) {
         Ok((mut followed, report)) => {
             followed.phase = SyncPhase::Paused;
-            encode_task(&followed, &report)
+            encode_sync_task(&followed, &report)
         }
         // A backup is read completely before it is restored, so this row is known to be valid.
         Err(_) => row.clone(),
@@ -112,6 +112,6 @@ pub(in crate::state) fn read_sync_record(row: Bytes) -> Result<SyncRecord, RowEr
 }
 
 /// Key of the single row that stores the registry sync task.
-pub(in crate::state) fn task_key() -> Vec<u8> {
+pub(in crate::state) fn sync_task_key() -> Vec<u8> {
     SINGLETON_KEY.to_vec()
 }

@@ -66,11 +66,11 @@ pub(in crate::state) fn read_rules(row: &Bytes) -> Result<Vec<Rule>, RowError> {
     serde_json::from_slice(row).map_err(row_error("approval rules"))
 }
 
-pub(in crate::state) fn encode_credential_index(index: u64) -> Bytes {
+pub(in crate::state) fn encode_credential_change_index(index: u64) -> Bytes {
     Bytes::copy_from_slice(&index.to_be_bytes())
 }
 
-pub(in crate::state) fn read_credential_index(row: Bytes) -> u64 {
+pub(in crate::state) fn read_credential_change_index(row: Bytes) -> u64 {
     <[u8; 8]>::try_from(&*row).map_or(u64::MAX, u64::from_be_bytes)
 }
 

@@ -36,7 +36,7 @@ fn run_as_user(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command:
         ..Author::default()
     };
     let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
-    let entry = log.entry(EntryKind::Command, payload);
+    let entry = log.append_entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
@@ -96,7 +96,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 1, more: false });
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 0, more: false });
     assert_eq!(audit_rows(&node).len(), 2);
-    assert_eq!(node.reader().oldest_audit_ms().expect("reads"), Some(4));
+    assert_eq!(node.reader().oldest_audit_time_ms().expect("reads"), Some(4));
 }
 
 #[test]

@@ -49,7 +49,7 @@ fn batch_is_applied_in_one_entry() {
         run_command(&mut node, &mut log, Command::ConfigBatch(first)),
         Outcome::ConfigsChanged(2)
     );
-    let second = log.command(Command::ConfigBatch(vec![
+    let second = log.append_command(Command::ConfigBatch(vec![
         publish("a", "more", StepPrecondition::Content(Md5::of(b"one"))),
         remove("b", StepPrecondition::Content(Md5::of(b"two"))),
         remove("nosuch", StepPrecondition::Any),
@@ -77,7 +77,7 @@ fn batch_is_applied_in_one_entry() {
     assert_eq!(rows.each_ref().map(Vec::len), [2, 2, 1]);
     let [a, b, c] = rows.each_ref().map(|rows| rows[0].id);
     assert!(a < b && b < c, "{a:?} {b:?} {c:?}");
-    assert_eq!(node.state().audit.head().next, 5);
+    assert_eq!(node.state().audit.row_range().next, 5);
 }
 
 #[test]
@@ -124,10 +124,10 @@ fn rejected_step_aborts_entire_batch() {
         (eleven.collect(), 10, BatchStepError::Gray(GrayError::TooMany)),
     ];
     for (steps, position, reason) in rejected {
-        let before = (node.state().digest, node.state().audit.head().next);
+        let before = (node.state().digest, node.state().audit.row_range().next);
         let outcome = run_command(&mut node, &mut log, Command::ConfigBatch(steps));
         assert_eq!(outcome, Outcome::BatchRefused { position, reason });
-        assert_eq!((node.state().digest, node.state().audit.head().next), before);
+        assert_eq!((node.state().digest, node.state().audit.row_range().next), before);
     }
     assert_eq!(config_content(&node, &key("a")).as_deref(), Some("one"));
     assert_eq!(config_content(&node, &key("b")), None);
@@ -245,7 +245,7 @@ fn random_batches_are_atomic() {
             let steps: Vec<_> = (0..random.random_index(6))
                 .map(|_| random_step(&mut random))
                 .collect();
-            let entry = log.command(Command::ConfigBatch(steps.clone()));
+            let entry = log.append_command(Command::ConfigBatch(steps.clone()));
             let done = node
                 .state_mut()
                 .apply(std::slice::from_ref(&entry))

@@ -9,30 +9,30 @@ const CONFIG_COUNT: usize = 2_000;
 
 const DAY_MS: i64 = 86_400_000;
 
-fn name(number: usize) -> String {
+fn config_name(number: usize) -> String {
     format!("{number:04}-a-name-that-is-long-enough-to-fill-blocks")
 }
 
 fn apply(node: &mut Node, log: &mut Log, commands: impl Iterator<Item = Command>) {
-    let entries: Vec<_> = commands.map(|command| log.command(command)).collect();
+    let entries: Vec<_> = commands.map(|command| log.append_command(command)).collect();
     node.state_mut().apply(&entries).map(drop).expect("applies");
 }
 
 fn publish_all(node: &mut Node, log: &mut Log, day: i64) {
-    let publish = |number| publish_command(&name(number), &format!("day {day}"), day * DAY_MS);
+    let publish = |number| publish_command(&config_name(number), &format!("day {day}"), day * DAY_MS);
     apply(node, log, (0..CONFIG_COUNT).map(publish));
 }
 
 /// A node with stored histories of two days. Every third config is removed.
 fn node_with_histories(voters: &[u64]) -> (Node, Log) {
     let (mut node, mut log) = Node::with_session();
-    let members = log.entry(EntryKind::Configuration, support::members(voters).encode());
+    let members = log.append_entry(EntryKind::Configuration, support::members(voters).encode());
     node.state_mut().apply(&[members]).map(drop).expect("applies");
     publish_all(&mut node, &mut log, 1);
     publish_all(&mut node, &mut log, 2);
     let remove = |number| {
         Command::ConfigRemove(Removal {
-            key: key(&name(number)),
+            key: key(&config_name(number)),
             gray_name: None,
             authorship: authorship(2 * DAY_MS),
         })
@@ -44,10 +44,10 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
 
 /// Flips a bit in the middle of the history row ranges table. Some of its keys are stored in full and start
 /// with the table ID.
-fn damage_heads(node: &Node) {
+fn corrupt_history_range_table(node: &Node) {
     let any = key("x");
     let start = [
-        &[rows::HISTORY_HEADS.0],
+        &[rows::HISTORY_RANGES.0],
         any.as_bytes().strip_suffix(b"x").expect("a name"),
     ]
     .concat();
@@ -62,7 +62,7 @@ fn damage_heads(node: &Node) {
             fs::write(&path, bytes).expect("writable");
         }
     }
-    let mut heads = node.state().tables().scan(rows::HISTORY_HEADS, &[]);
+    let mut heads = node.state().tables().scan(rows::HISTORY_RANGES, &[]);
     assert!(heads.any(|row| row.is_err()), "no head is damaged");
 }
 
@@ -71,7 +71,7 @@ fn sole_voter_rebuilds_corrupt_history_ranges() {
     let [intact, damaged] = [false, true].map(|is_damaged| {
         let (mut node, mut log) = node_with_histories(&[1]);
         if is_damaged {
-            damage_heads(&node);
+            corrupt_history_range_table(&node);
         }
         node.state_mut().reload().expect("loads");
         assert_eq!(
@@ -91,6 +91,6 @@ fn sole_voter_rebuilds_corrupt_history_ranges() {
 #[test]
 fn cluster_member_fails_to_load_corrupt_history_ranges() {
     let (mut node, _log) = node_with_histories(&[1, 2, 3]);
-    damage_heads(&node);
+    corrupt_history_range_table(&node);
     assert!(matches!(node.state_mut().reload(), Err(OpenError::Storage(_))));
 }

@@ -71,8 +71,8 @@ fn cached_history_ranges_match_tables() {
         let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);
-        let mut heads: HashMap<_, _> = of_table(rows::HISTORY_HEADS)
-            .map(|((_, key), row)| (key, rows::read_history_head(row.clone()).expect("a head")))
+        let mut heads: HashMap<_, _> = of_table(rows::HISTORY_RANGES)
+            .map(|((_, key), row)| (key, rows::read_history_row_range(row.clone()).expect("a head")))
             .collect();
         for ((_, key), _) in of_table(rows::CONFIGS) {
             let key_of_config = ConfigKey::from_bytes(key).expect("a key");
@@ -106,10 +106,10 @@ fn restart_after_any_apply_batch_preserves_state() {
         let query = crate::config::Query::all(crate::model::NamespaceId::new("dev"));
         let page = crate::model::PageRequest::new(1, 1_000).expect("a page");
         assert_eq!(
-            one.reader().search(&query, &VisibilityFilter::everything(), page),
+            one.reader().search(&query, &VisibilityFilter::allow_all(), page),
             other
                 .reader()
-                .search(&query, &VisibilityFilter::everything(), page)
+                .search(&query, &VisibilityFilter::allow_all(), page)
         );
         assert_eq!(one.reader().namespaces(), other.reader().namespaces());
     }

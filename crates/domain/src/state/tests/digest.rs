@@ -20,11 +20,11 @@ fn recompute_digest(node: &Node) -> Digest {
 }
 
 /// Returns the rows included in the digest, without the excluded fields.
-fn digested_rows(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
+fn rows_included_in_digest(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
     let uncounted = [
         rows::SESSIONS,
         rows::OPERATION_OUTCOMES,
-        rows::HISTORY_HEADS,
+        rows::HISTORY_RANGES,
         rows::HISTORY,
         rows::HISTORY_DAYS,
     ];
@@ -76,10 +76,10 @@ fn incremental_digest_matches_full_recomputation() {
             assert_eq!(node.state().digest, recompute_digest(&node), "seed {seed}");
             let reader = node.reader();
             assert_eq!(
-                reader.newest_digest_point().map(|point| point.state),
+                reader.newest_digest().map(|point| point.state),
                 Some(node.state().digest)
             );
-            let known = (1..=log.last_index().0).filter_map(|index| reader.digest_point(Index(index)));
+            let known = (1..=log.last_index().0).filter_map(|index| reader.digest_at_index(Index(index)));
             trails.push(
                 known
                     .map(|point| (point.index, point))
@@ -99,11 +99,11 @@ fn incremental_digest_matches_full_recomputation() {
 fn digest_changes_only_with_included_data() {
     let (mut node, mut log) = Node::new_bootstrapped();
     let entries: Vec<Entry> = workload::random_entries(&mut log, 77, 600);
-    let (mut digest, mut rows) = (node.state().digest, digested_rows(&node));
+    let (mut digest, mut rows) = (node.state().digest, rows_included_in_digest(&node));
     let mut changes = 0;
     for entry in entries {
         node.state_mut().apply(&[entry]).map(drop).expect("applies");
-        let (next_digest, next_rows) = (node.state().digest, digested_rows(&node));
+        let (next_digest, next_rows) = (node.state().digest, rows_included_in_digest(&node));
         assert_eq!(
             next_digest != digest,
             next_rows != rows,
@@ -123,10 +123,10 @@ fn snapshot_preserves_digest() {
     let view = node.state().tables().view();
     let meta = node
         .snapshots()
-        .create_from_view(&view, &node.state().configuration())
+        .create_from_view(&view, &node.state().raft_configuration())
         .expect("a snapshot");
     let mut other = Node::new_joining(2);
-    assert_eq!(other.reader().newest_digest_point(), None);
+    assert_eq!(other.reader().newest_digest(), None);
     other.receive_snapshot(node.snapshots(), &meta);
     let snapshots = other.snapshots().clone();
     other
@@ -135,10 +135,10 @@ fn snapshot_preserves_digest() {
         .map(drop)
         .expect("installs");
     assert_eq!(
-        other.reader().newest_digest_point(),
-        node.reader().newest_digest_point()
+        other.reader().newest_digest(),
+        node.reader().newest_digest()
     );
-    assert_eq!(other.reader().digest_point(Index(5)), None, "of another history");
+    assert_eq!(other.reader().digest_at_index(Index(5)), None, "of another history");
 }
 
 /// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed fields

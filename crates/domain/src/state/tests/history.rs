@@ -233,15 +233,15 @@ fn rows_expire_by_day_in_bounded_steps() {
 fn history_trim_includes_entries_from_same_apply_batch() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.command(put_with_history_limit("one", 1, 100)),
-        log.command(put_with_history_limit("two", 2, 100)),
-        log.command(Command::TrimHistory {
+        log.append_command(put_with_history_limit("one", 1, 100)),
+        log.append_command(put_with_history_limit("two", 2, 100)),
+        log.append_command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
             retained: None,
         }),
-        log.command(put_with_history_limit("three", 3, 100)),
-        log.command(Command::TrimHistory {
+        log.append_command(put_with_history_limit("three", 3, 100)),
+        log.append_command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
             retained: None,
@@ -340,11 +340,11 @@ fn history_trim_estimate_covers_only_requested_bytes() {
     // The first row has no content of its own, and each later one has 80,000 bytes.
     let oldest = node
         .reader()
-        .oldest_history(100_000)
+        .estimate_history_trim(100_000)
         .expect("reads")
         .expect("enough");
     assert_eq!((oldest.rows, oldest.before_ms), (3, 3 * DAY_MS));
-    assert_eq!(node.reader().oldest_history(450_000).expect("reads"), None);
+    assert_eq!(node.reader().estimate_history_trim(450_000).expect("reads"), None);
 }
 
 #[test]
@@ -370,7 +370,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
     for sequence in [1, 2] {
         batch.delete(rows::HISTORY, &rows::history_key(&key("d"), sequence));
     }
-    let entry = log.entry(raft::EntryKind::Noop, Bytes::new());
+    let entry = log.append_entry(raft::EntryKind::Noop, Bytes::new());
     batch
         .commit(raft::LogBase {
             id: entry.id,

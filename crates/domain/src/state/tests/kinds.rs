@@ -103,7 +103,7 @@ fn noop_publish_is_not_audited_since_level_4() {
         ]
         .map(|command| {
             let _published = run_command(&mut node, &mut log, command);
-            node.reader().audit_rows_from_number(0, 0).expect("reads").next
+            node.reader().audit_rows_from_id(0, 0).expect("reads").next
         });
         assert_eq!(rows, expected, "level {level}");
     }
@@ -119,13 +119,13 @@ fn access_can_be_revoked_while_disk_is_full() {
     };
     let revoke = Command::Access(Box::new(DirectoryEdit::RevokeToken("job".into())));
     for accepted in [lock(true), revoke, write_document_command("webhook:1", "", None)] {
-        assert!(accepted.frees_space(), "{accepted:?}");
+        assert!(accepted.is_allowed_on_full_disk(), "{accepted:?}");
     }
     for rejected in [
         lock(false),
         write_document_command("webhook:1", "{}", None),
         write_document_command("masters", "", None),
     ] {
-        assert!(!rejected.frees_space(), "{rejected:?}");
+        assert!(!rejected.is_allowed_on_full_disk(), "{rejected:?}");
     }
 }

@@ -29,7 +29,7 @@ pub(super) fn random_entry(random: &mut Random, log: &mut Log, other: Command) -
     let author = (!random.one_in_n_chance(4)).then_some(author);
     log.session.counter += 1;
     let payload = command.encode_with_author(author.as_ref(), log.session, log.low_watermark);
-    log.entry(EntryKind::Command, payload)
+    log.append_entry(EntryKind::Command, payload)
 }
 
 fn random_access_edit(random: &mut Random) -> DirectoryEdit {

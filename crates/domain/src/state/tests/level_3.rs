@@ -8,7 +8,7 @@ use crate::access::{self, Account, Actions, PasswordHash};
 use crate::ai::resource::{AiResourceWrite, Content, Key, Kind, Resource};
 use crate::config::batch::{Step, StepPrecondition};
 use crate::config::{Publish, Removal};
-use crate::follow::{self, BaseMd5s, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};
+use crate::follow::{self, LastSyncedMd5Pair, Registered, SyncKey, SyncPhase, SyncRecord, SyncTask};
 use crate::model::{Endpoint, Md5, NamespaceId, ServiceKey};
 use crate::proposal::{self, EMERGENCY_ROLE, ProposedRules, Rule, ScheduledTime};
 use crate::state::{Author, AuthorType, Command, NamingCommand, ProposalEdit};
@@ -23,7 +23,7 @@ const FAR_FUTURE_MS: i64 = 4_000_000_000_000;
 pub(super) fn random_entry(random: &mut Random, node: &Node, log: &mut Log) -> Entry {
     let command = match random.random_index(12) {
         0..=1 => Command::Access(Box::new(random_access_edit(random))),
-        2..=3 => Command::ConfigBatch(random_steps(random)),
+        2..=3 => Command::ConfigBatch(random_config_changes(random)),
         4 => Command::Resource(Box::new(random_resource_write(random, node))),
         5..=6 => Command::Follow(Box::new(random_sync_edit(random))),
         7 => Command::Naming(NamingCommand::SwitchPut {
@@ -48,7 +48,7 @@ pub(super) fn random_entry(random: &mut Random, node: &Node, log: &mut Log) -> E
     };
     log.session.counter += 1;
     let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
-    log.entry(EntryKind::Command, payload)
+    log.append_entry(EntryKind::Command, payload)
 }
 
 /// Generates an edit of the approvers and their external accounts.
@@ -81,7 +81,7 @@ fn random_access_edit(random: &mut Random) -> access::DirectoryEdit {
 }
 
 /// Generates changes of one or two configs.
-fn random_steps(random: &mut Random) -> Vec<Step> {
+fn random_config_changes(random: &mut Random) -> Vec<Step> {
     let names = &["guarded", "free"][random.random_index(2) as usize..];
     let step = |name: &&str| {
         let expected = match random.random_index(6) {
@@ -161,7 +161,7 @@ fn random_proposal_edit(random: &mut Random, node: &Node) -> ProposalEdit {
         _ => Edit::SetRules(rules),
     };
     let steps = match edit {
-        Edit::Open { rules: None, .. } | Edit::Revise { .. } => random_steps(random),
+        Edit::Open { rules: None, .. } | Edit::Revise { .. } => random_config_changes(random),
         _ => Vec::new(),
     };
     ProposalEdit { steps, ..edit.into() }
@@ -224,7 +224,7 @@ fn random_sync_edit(random: &mut Random) -> follow::SyncEdit {
         4..=5 => {
             let note = SyncRecord::InSync {
                 registry: follow::RegistryId::CURRENT_SYNC_TASK,
-                md5s: BaseMd5s {
+                md5s: LastSyncedMd5Pair {
                     remote: random_md5(random),
                     local: random_md5(random),
                 },

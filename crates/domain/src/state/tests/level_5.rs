@@ -31,7 +31,7 @@ fn publish_with_access_revision(log: &mut Log, revision: u64) -> raft::Entry {
         log.session,
         log.low_watermark,
     );
-    log.entry(EntryKind::Command, payload)
+    log.append_entry(EntryKind::Command, payload)
 }
 
 #[test]
@@ -40,7 +40,7 @@ fn stale_access_revision_is_rejected() {
     let before = node.reader().access_revision();
     // Use one batch, so that the user change is not yet visible to readers.
     let entries = [
-        log.command(create_user("ann")),
+        log.append_command(create_user("ann")),
         publish_with_access_revision(&mut log, before),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
@@ -74,7 +74,7 @@ fn retention_keeps_later_row_with_old_timestamp() {
     let trim = Command::TrimHistory {
         before_ms,
         rows_max: 100,
-        retained: node.reader().first_retained_row(before_ms).expect("reads"),
+        retained: node.reader().first_unexpired_history_row(before_ms).expect("reads"),
     };
     assert_eq!(
         run_command(&mut node, &mut log, trim),

@@ -207,7 +207,7 @@ fn assert_matches_model(node: &Node, model: &Model, seed: u64) {
     let everything = page(1, 10_000);
     for namespace in ["", "dev", "test"] {
         let query = Query::all(NamespaceId::new(namespace));
-        let found = reader.search(&query, &VisibilityFilter::everything(), everything);
+        let found = reader.search(&query, &VisibilityFilter::allow_all(), everything);
         let formal = |(key, gray): &ConfigVersionKey| gray.is_empty() && key.namespace() == namespace;
         let mut expected: Vec<_> = model.stored.iter().filter(|(name, _)| formal(name)).collect();
         expected.sort_by_key(|(_, stored)| stored.id);
@@ -299,7 +299,7 @@ fn assert_history_matches_model(node: &Node, model: &Model, seed: u64) {
 fn trim_history(node: &mut Node, log: &mut Log, model: &mut Model, before_ms: i64, seed: u64) {
     let mut trimmed = 0;
     loop {
-        let entry = log.command(Command::TrimHistory {
+        let entry = log.append_command(Command::TrimHistory {
             before_ms,
             rows_max: 3,
             retained: None,
@@ -326,7 +326,7 @@ fn random_commands_match_model() {
             let (mut entries, mut expected) = (Vec::new(), Vec::new());
             let mut before_ms = None;
             for _ in 0..1 + workload.random.random_index(30) {
-                let command = workload.command(&ids);
+                let command = workload.random_command(&ids);
                 if let Command::TrimHistory {
                     before_ms: moment, ..
                 } = command
@@ -334,7 +334,7 @@ fn random_commands_match_model() {
                     before_ms = Some(moment);
                     continue;
                 }
-                let entry = log.command(command.clone());
+                let entry = log.append_command(command.clone());
                 let outcome = model.apply(&command, entry.index().0);
                 if let (Outcome::ConfigInserted(id), Command::ConfigPut(publish)) = (outcome, &command) {
                     ids.push((publish.key.clone(), id));

@@ -10,7 +10,7 @@ use super::{run_command, workload};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Filter, Instance, InstanceOverride, Metadata, MetadataPatch, Origin, OverridePatch,
-    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
+    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, TimestampClock, StoredInstance, View,
 };
 use crate::state::reader::OverrideInfo;
 use crate::state::{
@@ -54,7 +54,7 @@ fn random_settings(random: &mut Random) -> ServiceMetadata {
     }
 }
 
-fn random_persistent(random: &mut Random) -> StoredInstance {
+fn random_persistent_instance(random: &mut Random) -> StoredInstance {
     StoredInstance {
         instance: Arc::new(Instance {
             weight: *random.pick(&[0.0, 1.0, 2.5]),
@@ -102,7 +102,7 @@ pub(super) fn random_naming_command(random: &mut Random, index: Index) -> Comman
         0..=3 => Command::Naming(NamingCommand::InstancePut {
             service: random_service(random),
             endpoint: random_endpoint(random),
-            persistent: random_persistent(random),
+            persistent: random_persistent_instance(random),
         }),
         4..=5 => Command::Naming(NamingCommand::InstanceRemove {
             service: random_service(random),
@@ -364,13 +364,13 @@ fn rows(node: &Node) -> Vec<ReplicatedNamingValue> {
 }
 
 fn registry() -> Registry {
-    Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0))
+    Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0))
 }
 
 fn apply_events(registry: &mut Registry, events: &[Event]) {
     for event in events {
         if let Event::NamingChanged { change, .. } = event {
-            registry.apply_replicated(0, change);
+            registry.apply_replicated_value(0, change);
         }
     }
 }
@@ -402,7 +402,7 @@ fn random_commands_match_model_and_registry() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut random) = (Model::default(), Random(seed));
-        let raised = log.command(Command::RaiseFeatureLevel(4));
+        let raised = log.append_command(Command::RaiseFeatureLevel(4));
         node.state_mut().apply(&[raised]).map(drop).expect("applies");
         let mut following = registry();
         for round in 0..30 {
@@ -410,7 +410,7 @@ fn random_commands_match_model_and_registry() {
             for _ in 0..1 + random.random_index(20) {
                 let command = random_naming_command(&mut random, log.last_index());
                 let command = with_random_expiry(command, &mut random);
-                let entry = log.command(command.clone());
+                let entry = log.append_command(command.clone());
                 expected.push(model.apply(command, entry.index()));
                 entries.push(entry);
             }
@@ -421,7 +421,7 @@ fn random_commands_match_model_and_registry() {
             assert_lookups_match_model(&node, &model, seed);
             apply_events(&mut following, &done.events);
             let mut loaded = registry();
-            loaded.replace_replicated(0, rows(&node));
+            loaded.replace_replicated_values(0, rows(&node));
             assert_eq!(
                 client_views(&following),
                 client_views(&loaded),
@@ -434,8 +434,8 @@ fn random_commands_match_model_and_registry() {
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
         workload::apply_random_commands(&mut other, &mut other_log, seed, 100);
-        older.replace_replicated(0, rows(&other));
-        older.replace_replicated(1, rows(&node));
+        older.replace_replicated_values(0, rows(&other));
+        older.replace_replicated_values(1, rows(&node));
         assert_eq!(client_views(&older), client_views(&following), "seed {seed}");
     }
 }
@@ -489,17 +489,17 @@ fn events_are_emitted_once_per_change_in_log_order() {
         })
     };
     let entries = [
-        log.command(put(true)),
-        log.command(put(true)),
-        log.command(Command::Naming(NamingCommand::Health(vec![
+        log.append_command(put(true)),
+        log.append_command(put(true)),
+        log.append_command(Command::Naming(NamingCommand::Health(vec![
             (service("s"), endpoint_with_port(1), false),
             (service("s"), endpoint_with_port(2), false),
         ]))),
-        log.command(Command::Naming(NamingCommand::InstanceRemove {
+        log.append_command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
             endpoint: endpoint_with_port(1),
         })),
-        log.command(Command::Naming(NamingCommand::InstanceRemove {
+        log.append_command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
             endpoint: endpoint_with_port(1),
         })),
@@ -636,7 +636,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     use crate::state::rows::naming as tables;
     let (mut node, mut log) = Node::with_session();
     let key = tables::endpoint_key(&service("s"), &endpoint_with_port(1));
-    let noop = log.entry(raft::EntryKind::Noop, bytes::Bytes::new());
+    let noop = log.append_entry(raft::EntryKind::Noop, bytes::Bytes::new());
     let mut batch = node.state().tables().batch();
     batch.put(tables::INSTANCES, &key, &b"\xff\xff"[..]);
     let (id, checksum) = (noop.id, noop.checksum);
@@ -650,7 +650,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     let read = reader.for_each_naming_item(drop);
     let error = read.expect_err("the row is damaged").to_string();
     assert!(error.contains("naming instances"), "{error}");
-    let put = log.command(Command::Naming(NamingCommand::InstanceRemove {
+    let put = log.append_command(Command::Naming(NamingCommand::InstanceRemove {
         service: service("s"),
         endpoint: endpoint_with_port(1),
     }));

@@ -18,7 +18,7 @@ const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 pub(super) fn run_as_author(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
     log.session.counter += 1;
     let payload = command.encode_with_author(Some(author), log.session, log.low_watermark);
-    let entry = log.entry(EntryKind::Command, payload);
+    let entry = log.append_entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
@@ -62,7 +62,7 @@ pub(super) fn rules(approvals: u32) -> ProposedRules {
 }
 
 /// A cluster in which changes of the config `a` need one approval.
-pub(super) fn node_with_rule() -> (Node, Log) {
+pub(super) fn node_with_approval_rule() -> (Node, Log) {
     node_with_rule_at_level(FEATURE_LEVEL_MAX)
 }
 
@@ -126,7 +126,7 @@ pub(super) fn current_content(node: &Node) -> String {
 }
 
 /// Returns every command that changes what clients read from `a`, or changes the approval rule itself.
-fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
+fn commands_requiring_approval(node: &Node) -> Vec<(&'static str, Command)> {
     let gray = |version| Publish {
         version,
         ..publish("x")
@@ -171,7 +171,7 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
 
 #[test]
 fn only_emergency_change_bypasses_approval_rule() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let emergency = |author: Author| Author {
         emergency: "fire".to_owned(),
         ..author
@@ -188,7 +188,7 @@ fn only_emergency_change_bypasses_approval_rule() {
         program.clone(),
         emergency(program),
     ];
-    for (way, command) in protected_commands(&node) {
+    for (way, command) in commands_requiring_approval(&node) {
         for author in &authors {
             let outcome = run_as_author(&mut node, &mut log, author, &command);
             assert_eq!(outcome, Outcome::ApprovalMissing, "{way} by {author:?}");
@@ -225,7 +225,7 @@ pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, conten
 
 #[test]
 fn proposal_is_published_once_after_approval_by_another_user() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let id = open_proposal(one, two, "ann", "two");
     let publish = |is_due| Edit::Publish {
@@ -284,7 +284,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
 
 #[test]
 fn revision_resets_approvals_and_outdated_proposal_stays_open() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let (first, second) = (
         open_proposal(one, two, "ann", "two"),
@@ -330,7 +330,7 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
 
 #[test]
 fn approver_needs_write_permission_and_preexisting_account() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
@@ -365,7 +365,7 @@ fn approver_needs_write_permission_and_preexisting_account() {
 
 #[test]
 fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let id = open_proposal(one, two, "ann", "two");
     let time = Some(ScheduledTime {
@@ -425,7 +425,7 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
 
 #[test]
 fn approved_proposal_relaxes_rule() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     for user in ["ann", "bob"] {
         let role = "ROLE_ADMIN".into();
@@ -482,7 +482,7 @@ pub(super) fn approval_counts(node: &Node, id: u64) -> (u32, u32) {
 
 #[test]
 fn displayed_approvals_match_publish_requirements() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let publish = |id| Edit::Publish {
         id,

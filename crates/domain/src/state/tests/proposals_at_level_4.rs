@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::proposals::{
-    approval_counts, current_content, node_with_rule, node_with_rule_at_level, open_proposal, publish, rules,
+    approval_counts, current_content, node_with_approval_rule, node_with_rule_at_level, open_proposal, publish, rules,
     run_access_edit, run_as_author, run_proposal_edit, user_author,
 };
 use super::run_command;
@@ -182,7 +182,7 @@ fn ended_proposal_keeps_contents_until_dropped() {
             cluster
                 .0
                 .reader()
-                .review_contents(&cluster.proposal_view(id).proposal)
+                .contents_for_review(&cluster.proposal_view(id).proposal)
                 .expect("reads")
         };
         assert_eq!(review(&cluster).len(), kept);
@@ -409,7 +409,7 @@ fn rule_applies_to_named_prompts_at_level_4() {
     let review = cluster
         .0
         .reader()
-        .review_contents(&cluster.proposal_view(ids[0]).proposal)
+        .contents_for_review(&cluster.proposal_view(ids[0]).proposal)
         .expect("reads");
     assert!(
         review[0]
@@ -441,7 +441,7 @@ fn rule_applies_to_named_prompts_at_level_4() {
 
 #[test]
 fn unapprovable_proposal_warning_includes_remedy() {
-    let (node, log) = node_with_rule();
+    let (node, log) = node_with_approval_rule();
     let mut cluster = Cluster(node, log);
     let id = open_proposal(&mut cluster.0, &mut cluster.1, "ann", "two");
     for user in ["bob", "cat", "eve"] {
@@ -458,7 +458,7 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
             steps: steps.to_vec(),
             ..edit.into()
         }))
-        .frees_space()
+        .is_allowed_on_full_disk()
     };
     let removal = Removal {
         key: key("a"),

@@ -165,7 +165,7 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
         let command = match number % 3 {
             _ if number == LEVEL_RAISE_POSITION => Command::RaiseFeatureLevel(level),
             0 => naming::random_naming_command(&mut workload.random, log.last_index()),
-            _ => workload.command(&ids),
+            _ => workload.random_command(&ids),
         };
         let key = match &command {
             Command::ConfigPut(publish) => Some(publish.key.clone()),
@@ -176,7 +176,7 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
         } else if level >= 2 && number % 2 == 1 {
             level_2::random_entry(&mut workload.random, &mut log, command)
         } else {
-            log.command(command)
+            log.append_command(command)
         };
         let outcome = apply(&mut node, entry);
         if let (Some(key), Outcome::ConfigInserted(id)) = (key, outcome) {
@@ -194,7 +194,7 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
         );
     }
     for (command, _) in limits::boundary_cases() {
-        let _outcome = apply(&mut node, log.command(command));
+        let _outcome = apply(&mut node, log.append_command(command));
     }
     log.entries.split_off(1)
 }

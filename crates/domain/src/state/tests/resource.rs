@@ -98,7 +98,7 @@ fn resources_survive_restart_and_removal_is_complete() {
         resource: None,
         contents: Vec::new(),
     };
-    let entry = log.command(Command::Resource(Box::new(removal)));
+    let entry = log.append_command(Command::Resource(Box::new(removal)));
     let done = node.state_mut().apply(&[entry]).expect("applies");
     assert!(matches!(
         &done.events[..],

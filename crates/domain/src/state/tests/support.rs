@@ -62,7 +62,7 @@ pub(super) fn publish_command(data_id: &str, content: &str, now_ms: i64) -> Comm
     )))
 }
 
-pub(super) fn put_without_md5() -> wire::envelope::Command {
+pub(super) fn publish_command_without_md5() -> wire::envelope::Command {
     let key = Some(wire::ConfigKey {
         namespace: String::new(),
         group: "g".into(),
@@ -109,7 +109,7 @@ impl Log {
         self.entries.last().expect("the founding entry")
     }
 
-    pub(super) fn entry(&mut self, kind: EntryKind, payload: Bytes) -> Entry {
+    pub(super) fn append_entry(&mut self, kind: EntryKind, payload: Bytes) -> Entry {
         let last = self.last();
         let id = EntryId {
             term: last.term(),
@@ -121,7 +121,7 @@ impl Log {
     }
 
     /// Appends a command with the next operation ID of the session.
-    pub(super) fn command(&mut self, command: Command) -> Entry {
+    pub(super) fn append_command(&mut self, command: Command) -> Entry {
         self.session.counter += 1;
         self.command_with_operation_id(command, self.session, self.low_watermark)
     }
@@ -132,7 +132,7 @@ impl Log {
         operation: OperationId,
         low_watermark: u64,
     ) -> Entry {
-        self.entry(EntryKind::Command, command.encode(operation, low_watermark))
+        self.append_entry(EntryKind::Command, command.encode(operation, low_watermark))
     }
 
     /// Appends an envelope that no proposer of this version would create: a put, modified by `change`.
@@ -145,7 +145,7 @@ impl Log {
         let mut payload = BytesMut::new();
         payload.put_u8(ENVELOPE_VERSION);
         envelope.encode(&mut payload).expect("room");
-        self.entry(EntryKind::Command, payload.freeze())
+        self.append_entry(EntryKind::Command, payload.freeze())
     }
 
     /// Appends the last command again, as a retry would.
@@ -156,18 +156,18 @@ impl Log {
             .rev()
             .find(|entry| entry.kind == EntryKind::Command);
         let payload = newest.expect("a command").payload.clone();
-        self.entry(EntryKind::Command, payload)
+        self.append_entry(EntryKind::Command, payload)
     }
 }
 
 /// A test node: its data directory, its state, and the position up to which its log is written.
 pub(super) struct Node {
-    open: Option<OpenNodeState>,
+    open: Option<RunningNodeState>,
     written: LogBase,
     dir: Arc<TempDir>,
 }
 
-struct OpenNodeState {
+struct RunningNodeState {
     state: State,
     writer: WriterHandle,
     completions: mpsc::Receiver<WriterEvent>,
@@ -197,7 +197,7 @@ impl Node {
     /// Returns a bootstrapped node with the session of node 1 open.
     pub(super) fn with_session() -> (Node, Log) {
         let (mut node, mut log) = Node::new_bootstrapped();
-        let entry = log.command(Command::OpenSession);
+        let entry = log.append_command(Command::OpenSession);
         let done = node.state_mut().apply(&[entry]).expect("applies");
         assert_eq!(done.applied[0].outcome, Outcome::SessionOpened);
         (node, log)
@@ -244,7 +244,7 @@ impl Node {
             id: recovered.last,
             checksum: recovered.last_checksum,
         };
-        let open = OpenNodeState {
+        let open = RunningNodeState {
             state,
             writer,
             completions,
@@ -258,20 +258,20 @@ impl Node {
         }
     }
 
-    fn open(&self) -> &OpenNodeState {
+    fn running_state(&self) -> &RunningNodeState {
         self.open.as_ref().expect("open")
     }
 
-    fn open_mut(&mut self) -> &mut OpenNodeState {
+    fn running_state_mut(&mut self) -> &mut RunningNodeState {
         self.open.as_mut().expect("open")
     }
 
     pub(super) fn state(&self) -> &State {
-        &self.open().state
+        &self.running_state().state
     }
 
     pub(super) fn state_mut(&mut self) -> &mut State {
-        &mut self.open_mut().state
+        &mut self.running_state_mut().state
     }
 
     pub(super) fn reader(&self) -> Arc<Reader> {
@@ -283,7 +283,7 @@ impl Node {
     }
 
     pub(super) fn snapshots(&self) -> &Snapshots {
-        &self.open().snapshots
+        &self.running_state().snapshots
     }
 
     /// Returns every row of every table, as a snapshot would contain them.
@@ -373,7 +373,7 @@ impl Node {
     }
 
     fn persist(&mut self, persist: Persist) {
-        let open = self.open_mut();
+        let open = self.running_state_mut();
         open.token += 1;
         let token = Token(open.token);
         open.writer.submit(Persist { token, ..persist });

@@ -26,13 +26,13 @@ impl Workload {
         }
     }
 
-    fn key(&mut self) -> ConfigKey {
+    fn random_config_key(&mut self) -> ConfigKey {
         let namespace = NamespaceId::new(self.random.pick_word(&["", "dev", "public"]));
         let data_id = format!("d{}", self.random.random_index(6));
         ConfigKey::new(&namespace, self.random.pick_word(&["g", "h"]), &data_id)
     }
 
-    fn authorship(&mut self) -> Authorship {
+    fn random_authorship(&mut self) -> Authorship {
         self.now_ms += self.random.random_index(DAY_MS as u64 / 2) as i64;
         let late = if self.random.one_in_n_chance(10) {
             2 * DAY_MS
@@ -56,7 +56,7 @@ impl Workload {
         }
     }
 
-    fn publish(&mut self) -> Publish {
+    fn random_publish(&mut self) -> Publish {
         let contents = ["one", "two", "three"];
         let content = *self.random.pick(&contents);
         let expected = Md5::of(self.random.pick(&contents).as_bytes());
@@ -76,7 +76,7 @@ impl Workload {
                 PublishPrecondition::None
             },
             version: self.random_version_selector(),
-            ..Publish::new(self.key(), content, self.authorship())
+            ..Publish::new(self.random_config_key(), content, self.random_authorship())
         }
     }
 
@@ -90,16 +90,16 @@ impl Workload {
     }
 
     /// Generates the next command. `ids` are existing configs that it may remove by ID.
-    pub(super) fn command(&mut self, ids: &[(ConfigKey, ConfigId)]) -> Command {
+    pub(super) fn random_command(&mut self, ids: &[(ConfigKey, ConfigId)]) -> Command {
         match self.random.random_index(20) {
-            0..=11 => Command::ConfigPut(Box::new(self.publish())),
+            0..=11 => Command::ConfigPut(Box::new(self.random_publish())),
             12..=13 => Command::ConfigRemove(Removal {
-                key: self.key(),
+                key: self.random_config_key(),
                 gray_name: self
                     .random
                     .one_in_n_chance(3)
                     .then(|| self.random.pick_word(&["beta", "tag_t1"]).to_owned()),
-                authorship: self.authorship(),
+                authorship: self.random_authorship(),
             }),
             14 if !ids.is_empty() => {
                 let configs = (0..self.random.random_index(4))
@@ -107,7 +107,7 @@ impl Workload {
                     .collect();
                 Command::ConfigRemoveBatch {
                     configs,
-                    authorship: self.authorship(),
+                    authorship: self.random_authorship(),
                 }
             }
             15 => Command::NamespaceCreate(self.namespace_data()),
@@ -124,13 +124,13 @@ impl Workload {
 
     /// The next entry: a command of one of three nodes, a repeated one, an `OpenSession`, a change of the membership,
     /// or an empty entry.
-    pub(super) fn entry(&mut self, log: &mut Log, sessions: &mut Sessions) -> Entry {
+    pub(super) fn random_log_entry(&mut self, log: &mut Log, sessions: &mut Sessions) -> Entry {
         let node = 1 + self.random.random_index(3);
         match self.random.random_index(24) {
-            0 => log.entry(EntryKind::Noop, bytes::Bytes::new()),
+            0 => log.append_entry(EntryKind::Noop, bytes::Bytes::new()),
             1 => {
                 let ids = *self.random.pick(&[&[1, 2, 3][..], &[1, 2], &[1, 2, 3]]);
-                log.entry(EntryKind::Configuration, members(ids).encode())
+                log.append_entry(EntryKind::Configuration, members(ids).encode())
             }
             2 => {
                 let boot = if self.random.one_in_n_chance(3) {
@@ -157,7 +157,7 @@ impl Workload {
                 } else {
                     self.random.pick(&payloads).clone()
                 };
-                log.entry(EntryKind::Command, payload)
+                log.append_entry(EntryKind::Command, payload)
             }
             _ => {
                 let counter = &mut sessions.counters[node as usize];
@@ -177,7 +177,7 @@ impl Workload {
                 let low_watermark = operation.counter.saturating_sub(self.random.random_index(200));
                 let command = match self.random.one_in_n_chance(3) {
                     true => naming::random_naming_command(&mut self.random, log.last_index()),
-                    false => self.command(&[]),
+                    false => self.random_command(&[]),
                 };
                 log.command_with_operation_id(command, operation, low_watermark)
             }
@@ -196,7 +196,7 @@ pub(super) struct Sessions {
 pub(super) fn random_entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
     let mut sessions = Sessions::default();
-    (0..count).map(|_| workload.entry(log, &mut sessions)).collect()
+    (0..count).map(|_| workload.random_log_entry(log, &mut sessions)).collect()
 }
 
 /// Applies random commands from the test log's session in one batch.
@@ -205,9 +205,9 @@ pub(super) fn apply_random_commands(node: &mut Node, log: &mut Log, seed: u64, c
     let entries: Vec<Entry> = (0..count)
         .map(|number| {
             let index = log.last_index();
-            log.command(match number % 3 {
+            log.append_command(match number % 3 {
                 0 => naming::random_naming_command(&mut workload.random, index),
-                _ => workload.command(&[]),
+                _ => workload.random_command(&[]),
             })
         })
         .collect();

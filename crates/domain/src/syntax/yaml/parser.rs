@@ -210,7 +210,7 @@ impl<'a> Parser<'a> {
     }
 
     fn parse_block_key(&mut self) -> Result<()> {
-        self.end_merge();
+        self.end_merge_key_value();
         match self.scanner.take()? {
             (Token::Key, _) => {
                 self.states.push(State::BlockValue);
@@ -292,7 +292,7 @@ impl<'a> Parser<'a> {
     }
 
     fn parse_flow_key(&mut self, is_first: bool) -> Result<()> {
-        self.end_merge();
+        self.end_merge_key_value();
         if !self.consume_flow_separator(Token::FlowMappingEnd, is_first)? {
             self.mappings.pop();
             return Ok(());
@@ -413,7 +413,7 @@ impl<'a> Parser<'a> {
         Err(place.error(format!("duplicate key {name} in this mapping")))
     }
 
-    fn end_merge(&mut self) {
+    fn end_merge_key_value(&mut self) {
         if let Some(mapping) = self.mappings.last_mut()
             && std::mem::take(&mut mapping.is_merging)
         {

@@ -298,25 +298,25 @@ impl<'a> Scanner<'a> {
             if key.position.line == self.position.line && self.at - key.at <= SIMPLE_KEY_MAX {
                 break;
             }
-            Scanner::check_key_not_required(*key)?;
+            Scanner::fail_if_simple_key_required(*key)?;
             self.keys.pop_front();
         }
         Ok(())
     }
 
-    fn check_key_not_required(key: SimpleKey) -> Result<()> {
+    fn fail_if_simple_key_required(key: SimpleKey) -> Result<()> {
         if key.is_required {
             return Err(key.position.error("missing `:` after this key"));
         }
         Ok(())
     }
 
-    fn save_key(&mut self) -> Result<()> {
+    fn save_simple_key(&mut self) -> Result<()> {
         if !self.allows_key {
             return Ok(());
         }
         let is_required = self.flow_level == 0 && self.indent == self.column();
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.keys.push_back(SimpleKey {
             flow_level: self.flow_level,
             token: self.taken + self.tokens.len(),
@@ -328,14 +328,14 @@ impl<'a> Scanner<'a> {
     }
 
     /// Discards the possible key of this flow level.
-    fn drop_key(&mut self) -> Result<()> {
-        match self.take_key() {
-            Some(key) => Scanner::check_key_not_required(key),
+    fn drop_simple_key(&mut self) -> Result<()> {
+        match self.take_simple_key() {
+            Some(key) => Scanner::fail_if_simple_key_required(key),
             None => Ok(()),
         }
     }
 
-    fn take_key(&mut self) -> Option<SimpleKey> {
+    fn take_simple_key(&mut self) -> Option<SimpleKey> {
         let level = self.flow_level;
         self.keys.pop_back_if(|key| key.flow_level == level)
     }
@@ -360,7 +360,7 @@ impl<'a> Scanner<'a> {
 
     fn scan_stream_end(&mut self) -> Result<()> {
         self.unwind_indent(-1);
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.keys.clear();
         self.push(Token::StreamEnd);
         self.is_done = true;
@@ -369,7 +369,7 @@ impl<'a> Scanner<'a> {
 
     fn scan_document_marker(&mut self, found: char) -> Result<()> {
         self.unwind_indent(-1);
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.allows_key = false;
         self.push(if found == '-' {
             Token::DocumentStart
@@ -381,7 +381,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_flow_start(&mut self, token: Token) -> Result<()> {
-        self.save_key()?;
+        self.save_simple_key()?;
         self.flow_level += 1;
         self.allows_key = true;
         self.push_single_char_token(token);
@@ -392,7 +392,7 @@ impl<'a> Scanner<'a> {
         if self.flow_level == 0 {
             return Err(self.error(format!("unmatched `{}`", token.name())));
         }
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.flow_level -= 1;
         self.allows_key = false;
         self.push_single_char_token(token);
@@ -401,7 +401,7 @@ impl<'a> Scanner<'a> {
 
     fn scan_flow_entry(&mut self) -> Result<()> {
         self.allows_key = true;
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.push_single_char_token(Token::FlowEntry);
         Ok(())
     }
@@ -416,7 +416,7 @@ impl<'a> Scanner<'a> {
             }
         }
         self.allows_key = true;
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.push_single_char_token(Token::BlockEntry);
         Ok(())
     }
@@ -426,13 +426,13 @@ impl<'a> Scanner<'a> {
             self.begin_mapping("a key is not allowed here")?;
         }
         self.allows_key = self.flow_level == 0;
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.push_single_char_token(Token::Key);
         Ok(())
     }
 
     fn scan_value(&mut self) -> Result<()> {
-        if let Some(key) = self.take_key() {
+        if let Some(key) = self.take_simple_key() {
             let number = key.token.saturating_sub(self.taken).min(self.tokens.len());
             self.tokens.insert(number, (Token::Key, key.position));
             if self.flow_level == 0 && self.push_indent(column_to_isize(key.position.column)) {
@@ -463,7 +463,7 @@ impl<'a> Scanner<'a> {
     /// Scans a directive: `%YAML 1.1`, `%TAG ! tag:example.com,2000:`, or anything else after a `%`.
     fn scan_directive(&mut self) -> Result<()> {
         self.unwind_indent(-1);
-        self.drop_key()?;
+        self.drop_simple_key()?;
         self.allows_key = false;
         let place = self.position;
         self.advance_chars(1);
@@ -524,7 +524,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_anchor(&mut self, indicator: char) -> Result<()> {
-        self.save_key()?;
+        self.save_simple_key()?;
         self.allows_key = false;
         let place = self.position;
         self.advance_chars(1);
@@ -547,7 +547,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_tag(&mut self) -> Result<()> {
-        self.save_key()?;
+        self.save_simple_key()?;
         self.allows_key = false;
         let (place, next) = (self.position, self.peek_char(1));
         let mut handle = Span::default();
@@ -617,7 +617,7 @@ impl<'a> Scanner<'a> {
     /// Scans a block scalar: the indented lines after `|` or `>`.
     fn scan_block_scalar(&mut self) -> Result<()> {
         self.allows_key = true;
-        self.drop_key()?;
+        self.drop_simple_key()?;
         let place = self.position;
         self.advance_chars(1);
         let given = self.scan_block_indicators()?;
@@ -682,7 +682,7 @@ impl<'a> Scanner<'a> {
     }
 
     fn scan_quoted_scalar(&mut self, quote: char) -> Result<()> {
-        self.save_key()?;
+        self.save_simple_key()?;
         self.allows_key = false;
         let place = self.position;
         self.advance_chars(1);
@@ -746,7 +746,7 @@ impl<'a> Scanner<'a> {
 
     /// Scans a plain (unquoted) scalar, which may continue on the following lines.
     fn scan_plain_scalar(&mut self) -> Result<()> {
-        self.save_key()?;
+        self.save_simple_key()?;
         self.allows_key = false;
         let (place, begin) = (self.position, self.at);
         let mut span = Span { begin, end: begin };

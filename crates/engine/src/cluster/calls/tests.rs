@@ -169,7 +169,7 @@ fn sample_identity() -> Identity {
         boot: Boot(4),
         feature_level: 1,
         address: "node-2:9848".to_owned(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 

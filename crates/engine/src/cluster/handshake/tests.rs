@@ -231,7 +231,7 @@ fn joining_nodes_and_cli_commands_need_no_cluster_id() {
     joiner.cluster_id = None;
     for (kind, caller) in [
         (CallerKind::Joiner, joiner),
-        (CallerKind::Operator, Identity::operator()),
+        (CallerKind::Operator, Identity::for_cli_command()),
     ] {
         let (verdict, response) = run_handshake(
             &token,
@@ -293,11 +293,11 @@ fn frames_decode_across_chunk_boundaries_and_garbage_is_rejected() {
     for frame in frames {
         let bytes = frame.to_bytes();
         for cut in 0..bytes.len() {
-            assert_eq!(Frame::take(&mut BytesMut::from(&bytes[..cut])), Ok(None));
+            assert_eq!(Frame::take_from_buffer(&mut BytesMut::from(&bytes[..cut])), Ok(None));
         }
         let mut buffer = BytesMut::from(&bytes[..]);
         buffer.extend_from_slice(b"rest");
-        assert_eq!(Frame::take(&mut buffer), Ok(Some(frame)));
+        assert_eq!(Frame::take_from_buffer(&mut buffer), Ok(Some(frame)));
         assert_eq!(&buffer[..], b"rest");
     }
     for bad in [
@@ -306,7 +306,7 @@ fn frames_decode_across_chunk_boundaries_and_garbage_is_rejected() {
         &[2, 0xff, 0, 0, 0],
         &[2, 0, 0, 0, 3, 1, 2, 3],
     ] {
-        assert_eq!(Frame::take(&mut BytesMut::from(bad)), Err(BadFrame));
+        assert_eq!(Frame::take_from_buffer(&mut BytesMut::from(bad)), Err(BadFrame));
     }
 }
 
@@ -318,7 +318,7 @@ fn node_identity(id: u64) -> Identity {
         boot: Boot(1),
         feature_level: 1,
         address: format!("node-{id}:9848"),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 
@@ -342,7 +342,7 @@ fn run_handshake(
 }
 
 fn round_trip(frame: &Frame) -> Frame {
-    Frame::take(&mut BytesMut::from(&frame.to_bytes()[..]))
+    Frame::take_from_buffer(&mut BytesMut::from(&frame.to_bytes()[..]))
         .unwrap()
         .unwrap()
 }

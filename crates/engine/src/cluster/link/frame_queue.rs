@@ -62,8 +62,8 @@ impl FrameQueue {
     }
 
     /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
-    /// limit until [`FrameQueue::release`] is called.
-    pub(super) fn take(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
+    /// limit until [`FrameQueue::release_capacity`] is called.
+    pub(super) fn take_batch(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
         let mut waiting = self.lock();
         let mut taken = 0;
         while let Some(frame) = waiting.frames.front() {
@@ -78,7 +78,7 @@ impl FrameQueue {
     }
 
     /// Releases the capacity of dequeued frames after they were written to the connection.
-    pub(super) fn release(&self, taken: usize) {
+    pub(super) fn release_capacity(&self, taken: usize) {
         let mut waiting = self.lock();
         waiting.bytes = waiting.bytes.saturating_sub(taken);
     }
@@ -126,16 +126,16 @@ mod tests {
             "an empty frame counts, too"
         );
         let mut taken = Vec::new();
-        let bytes = queue.take(&mut taken, 600);
+        let bytes = queue.take_batch(&mut taken, 600);
         assert_eq!((taken.len(), bytes, queue.queued_bytes()), (1, 500, 1_000));
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected), "still on its way");
-        queue.release(bytes);
+        queue.release_capacity(bytes);
         assert_eq!(queue.push(frame.clone()), Ok(()));
-        assert_eq!(queue.take(&mut taken, 1), 500, "one alone may be larger");
+        assert_eq!(queue.take_batch(&mut taken, 1), 500, "one alone may be larger");
         queue.close();
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected));
-        assert_eq!((queue.take(&mut taken, 1_000), queue.queued_bytes()), (0, 0));
-        queue.release(500);
+        assert_eq!((queue.take_batch(&mut taken, 1_000), queue.queued_bytes()), (0, 0));
+        queue.release_capacity(500);
         assert_eq!(queue.queued_bytes(), 0);
     }
 

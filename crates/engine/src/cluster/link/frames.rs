@@ -29,7 +29,7 @@ impl LinkFrameDecoder {
         if self.partial.is_empty()
             && let Some(length) = chunk.first_chunk::<LENGTH_BYTES>()
         {
-            let length = checked_length(length)?;
+            let length = parse_frame_length(length)?;
             if chunk.len() >= LENGTH_BYTES + length {
                 chunk.advance(LENGTH_BYTES);
                 return Ok(Some(chunk.split_to(length)));
@@ -38,7 +38,7 @@ impl LinkFrameDecoder {
         loop {
             let missing = match self.partial.first_chunk::<LENGTH_BYTES>() {
                 None => LENGTH_BYTES - self.partial.len(),
-                Some(length) => LENGTH_BYTES + checked_length(length)? - self.partial.len(),
+                Some(length) => LENGTH_BYTES + parse_frame_length(length)? - self.partial.len(),
             };
             if missing == 0 {
                 let mut frame = std::mem::take(&mut self.partial).freeze();
@@ -54,7 +54,7 @@ impl LinkFrameDecoder {
     }
 }
 
-fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, FrameTooLong> {
+fn parse_frame_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, FrameTooLong> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > LINK_FRAME_BYTES_MAX {
         return Err(FrameTooLong);

@@ -30,10 +30,10 @@ const COPY_THRESHOLD_BYTES: usize = 16 << 10;
 
 /// All links (bidirectional peer streams) of a node. Clones share the same state.
 #[derive(Clone)]
-pub struct Links(Arc<LinkHub>);
+pub struct Links(Arc<LinkManager>);
 
 /// Shared state of all bidirectional peer streams (links) of a node.
-pub(in crate::cluster) struct LinkHub {
+pub(in crate::cluster) struct LinkManager {
     pub(super) transport: Transport,
     service: Arc<dyn LinkService>,
     pub(super) shutdown: Shutdown,
@@ -103,7 +103,7 @@ impl Links {
     /// members with a higher ID. Members with a lower ID connect to this node ([`super::super::PeerServer::with_links`]). All
     /// links are closed on `shutdown`.
     pub fn new(transport: &Transport, service: Arc<dyn LinkService>, shutdown: Shutdown) -> Links {
-        let hub = Arc::new(LinkHub {
+        let hub = Arc::new(LinkManager {
             transport: transport.clone(),
             service,
             shutdown,
@@ -131,7 +131,7 @@ impl Links {
     /// A link that is still being established could contain frames that were sent during the suspension. It records the
     /// reset count from before its peer could send anything. If the count has changed, the link is not established.
     pub fn reset(&self, kind: LinkKind) {
-        self.0.epoch_counter(kind).fetch_add(1, Ordering::SeqCst);
+        self.0.reset_counter(kind).fetch_add(1, Ordering::SeqCst);
         let open = self.0.lock_open_links();
         for link in open.values().filter(|link| link.kind() == kind) {
             self.0
@@ -170,7 +170,7 @@ impl Links {
         let hub = &*self.0;
         // The reset count (epoch) and the peer state are read before responding, because the caller sends nothing
         // until it has the response.
-        let epoch = hub.epoch(kind);
+        let epoch = hub.reset_count(kind);
         let Some(peer) = hub.calling_member(&from) else {
             return reject_link(respond);
         };
@@ -183,12 +183,12 @@ impl Links {
         let end = tokio::select! {
             biased;
             end = hub.run_link(&link, &mut body, &mut stream) => end,
-            () = peer.wait_until_left() => LinkEndReason::Closed,
+            () = peer.wait_until_removed() => LinkEndReason::Closed,
             // The peer did not respond to pings, or it has a new address.
             _ = renewal.changed() => LinkEndReason::Closed,
             () = hub.shutdown.wait_for_signal() => LinkEndReason::Closed,
         };
-        hub.record_end(&link, &end);
+        hub.record_link_closed(&link, &end);
         stream.send_reset(end.http2_reset_reason());
     }
 }
@@ -214,16 +214,16 @@ impl From<StreamError> for LinkEndReason {
     }
 }
 
-impl LinkHub {
+impl LinkManager {
     /// Called when the transport's members have changed. Starts links to new members with a higher ID. The tasks for
     /// members that left exit on their own.
     pub(in crate::cluster) fn update_members<'a>(
-        self: &Arc<LinkHub>,
+        self: &Arc<LinkManager>,
         members: impl Iterator<Item = &'a Arc<Peer>>,
     ) {
         let own = self.transport.own_id();
         for peer in members.filter(|peer| own < peer.id()) {
-            if peer.try_claim_link_start() {
+            if peer.try_mark_links_started() {
                 for kind in LinkKind::ALL {
                     self.shutdown.spawn_until_shutdown(outbound::maintain_link(
                         self.clone(),
@@ -242,7 +242,7 @@ impl LinkHub {
         is_it.then_some(peer)
     }
 
-    fn epoch_counter(&self, kind: LinkKind) -> &AtomicU64 {
+    fn reset_counter(&self, kind: LinkKind) -> &AtomicU64 {
         let [distro, forward] = &self.epochs;
         match kind {
             LinkKind::Distro => distro,
@@ -251,8 +251,8 @@ impl LinkHub {
     }
 
     /// Number of times that links of this kind have been reset.
-    pub(super) fn epoch(&self, kind: LinkKind) -> u64 {
-        self.epoch_counter(kind).load(Ordering::SeqCst)
+    pub(super) fn reset_count(&self, kind: LinkKind) -> u64 {
+        self.reset_counter(kind).load(Ordering::SeqCst)
     }
 
     /// Creates a link that is not established yet. `epoch` must have been read before the peer could send anything on
@@ -286,7 +286,7 @@ impl LinkHub {
     async fn establish(&self, link: &Link) -> Option<EstablishedLink<'_>> {
         while let Some(older) = self.try_register(link)? {
             older.close();
-            older.wait_until_ended().await;
+            older.wait_until_closed().await;
         }
         self.counts.opened.fetch_add(1, Ordering::Relaxed);
         debug!(?link, "established peer link");
@@ -307,7 +307,7 @@ impl LinkHub {
         let place = (link.kind(), link.peer());
         let mut open = self.lock_open_links();
         // Checked under the lock: any later reset will find the link among the open ones.
-        if self.epoch(link.kind()) != link.0.epoch {
+        if self.reset_count(link.kind()) != link.0.epoch {
             return None;
         }
         match open.get(&place) {
@@ -331,7 +331,7 @@ impl LinkHub {
             loop {
                 match frames.next(&mut chunk) {
                     Ok(Some(frame)) => {
-                        if let Err(end) = self.deliver(link, frame) {
+                        if let Err(end) = self.deliver_frame(link, frame) {
                             return end;
                         }
                     }
@@ -344,7 +344,7 @@ impl LinkHub {
         }
     }
 
-    fn deliver(&self, link: &Link, frame: Bytes) -> Result<(), LinkEndReason> {
+    fn deliver_frame(&self, link: &Link, frame: Bytes) -> Result<(), LinkEndReason> {
         self.check_link_usable(link)?;
         self.counts.received.fetch_add(1, Ordering::Relaxed);
         self.counts
@@ -380,19 +380,19 @@ impl LinkHub {
             if let Err(end) = self.check_link_usable(link) {
                 return end;
             }
-            let taken = queue.take(&mut frames, CHUNK_BYTES);
+            let taken = queue.take_batch(&mut frames, CHUNK_BYTES);
             let (count, bytes) = (frames.len() as u64, frames.iter().map(Bytes::len).sum::<usize>());
             if let Err(error) = send_frames(stream, &mut frames, &mut out).await {
                 return error.into();
             }
-            queue.release(taken);
+            queue.release_capacity(taken);
             self.counts.sent.fetch_add(count, Ordering::Relaxed);
             self.counts.sent_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
         }
     }
 
     /// Counts and logs the end of a link.
-    pub(super) fn record_end(&self, link: &Link, end: &LinkEndReason) {
+    pub(super) fn record_link_closed(&self, link: &Link, end: &LinkEndReason) {
         match end {
             LinkEndReason::Closed => debug!(?link, "closed peer link"),
             LinkEndReason::Broken(error) => debug!(?link, "peer link failed: {error}"),
@@ -425,7 +425,7 @@ impl LinkHub {
 /// Guard for an established link. Dropping it notifies the service that the link has closed, regardless of how the task
 /// ends.
 struct EstablishedLink<'a> {
-    hub: &'a LinkHub,
+    hub: &'a LinkManager,
     link: Link,
 }
 

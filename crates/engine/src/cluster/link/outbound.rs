@@ -13,24 +13,24 @@ use super::super::limits::{DIAL_TIMEOUT, DISTRO_PING_TIMEOUT, LINK_PING_INTERVAL
 use super::super::peer::Peer;
 use super::super::stream::StreamError;
 use super::LinkKind;
-use super::links::{LinkEndReason, LinkHub};
+use super::links::{LinkEndReason, LinkManager};
 use crate::clock;
 
 /// Keeps a link to a member open until the member leaves the cluster.
-pub(super) async fn maintain_link(hub: Arc<LinkHub>, peer: Arc<Peer>, kind: LinkKind) {
+pub(super) async fn maintain_link(hub: Arc<LinkManager>, peer: Arc<Peer>, kind: LinkKind) {
     tokio::select! {
         () = redial_loop(&hub, &peer, kind) => {}
-        () = peer.wait_until_left() => {}
+        () = peer.wait_until_removed() => {}
     }
 }
 
-async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
+async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
     let mut failures = 0;
     loop {
         let started = clock::now();
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
         // The reset count (epoch) is read before the peer can send anything, as `Links::reset` requires.
-        let epoch = hub.epoch(kind);
+        let epoch = hub.reset_count(kind);
         match dial(
             &peer.address(),
             peer.credentials(),
@@ -62,7 +62,7 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
 }
 
 async fn run_outbound_link(
-    hub: &LinkHub,
+    hub: &LinkManager,
     peer: NodeId,
     kind: LinkKind,
     epoch: u64,
@@ -104,7 +104,7 @@ async fn run_outbound_link(
         () = silence => LinkEndReason::Broken(StreamError::Unresponsive),
         _ = renewal.changed() => LinkEndReason::Closed,
     };
-    hub.record_end(&link, &end);
+    hub.record_link_closed(&link, &end);
 }
 
 /// On a Distro link, the ping response may be queued behind a full window of data.

@@ -104,7 +104,7 @@ async fn node_with_stale_data_directory_is_notified_by_callers() {
     let old = TestNode::start_with_config(setup);
     member
         .transport
-        .set_members(&membership(&[member.member(), old.member()]));
+        .set_members(&membership(&[member.as_member(), old.as_member()]));
     let reported = |event| match event {
         PeerEvent::StaleDataDirectory(by, seen) => Some((by, seen)),
         _ => None,

@@ -33,7 +33,7 @@ async fn peer_paths_look_unknown_to_unauthenticated_caller() {
             "{path}"
         );
     }
-    assert_eq!(node.peer_server.counts().messages.load(Ordering::Relaxed), 0);
+    assert_eq!(node.peer_server.counters().messages.load(Ordering::Relaxed), 0);
 }
 
 /// A recorded handshake cannot be replayed on another connection.
@@ -91,7 +91,7 @@ async fn failed_handshake_closes_connection() {
             .await
             .expect("the door hangs up");
     }
-    assert_eq!(node.peer_server.counts().admitted.load(Ordering::Relaxed), 0);
+    assert_eq!(node.peer_server.counters().admitted.load(Ordering::Relaxed), 0);
 }
 
 #[tokio::test]
@@ -109,7 +109,7 @@ async fn non_http2_data_closes_connection() {
         assert!(end.is_ok(), "the listener keeps such a connection");
     }
     first.transport.send(second.id, first.heartbeat(1));
-    assert_eq!(second.receive(first.id, 1).await.len(), 1);
+    assert_eq!(second.receive_messages(first.id, 1).await.len(), 1);
 }
 
 /// Malformed data closes the stream. Earlier messages are processed, and other streams continue.
@@ -148,7 +148,7 @@ async fn malformed_data_closes_only_its_stream() {
         stream
             .send_data(Bytes::from([&good[..], bad].concat()), false)
             .unwrap();
-        assert_eq!(second.receive(NodeId(7), 1).await.len(), 1);
+        assert_eq!(second.receive_messages(NodeId(7), 1).await.len(), 1);
         // The stream reset may arrive before the response headers.
         let error = match response.await {
             Ok(response) => response
@@ -161,12 +161,12 @@ async fn malformed_data_closes_only_its_stream() {
         };
         assert_eq!(error.reason(), Some(h2::Reason::PROTOCOL_ERROR));
         assert_eq!(
-            second.peer_server.counts().malformed.load(Ordering::Relaxed),
+            second.peer_server.counters().malformed.load(Ordering::Relaxed),
             count as u64 + 1
         );
     }
     first.transport.send(second.id, first.heartbeat(1));
-    assert_eq!(second.receive(first.id, 1).await.len(), 1);
+    assert_eq!(second.receive_messages(first.id, 1).await.len(), 1);
 }
 
 /// Messages of unknown kinds, as a newer version may send them, are ignored and counted. The messages after them are
@@ -190,8 +190,8 @@ async fn unknown_message_kinds_are_ignored_and_counted() {
     let known = message_from_sender(&sender, raft::Body::TimeoutNow);
     encode(&known, &mut bytes).unwrap();
     stream.send_data(bytes.freeze(), false).unwrap();
-    assert_eq!(node.receive(NodeId(7), 1).await, [known]);
-    assert_eq!(node.peer_server.counts().unknown.load(Ordering::Relaxed), 1);
+    assert_eq!(node.receive_messages(NodeId(7), 1).await, [known]);
+    assert_eq!(node.peer_server.counters().unknown.load(Ordering::Relaxed), 1);
 }
 
 #[tokio::test]
@@ -231,7 +231,7 @@ async fn rapid_reset_does_not_affect_other_callers() {
         }
     }
     first.transport.send(second.id, first.heartbeat(1));
-    assert_eq!(second.receive(first.id, 1).await.len(), 1);
+    assert_eq!(second.receive_messages(first.id, 1).await.len(), 1);
 }
 
 fn post_request(path: &str) -> Request<()> {

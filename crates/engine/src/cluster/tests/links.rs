@@ -19,8 +19,8 @@ use LinkKind::{Distro, Forward};
 
 #[tokio::test]
 async fn each_member_pair_has_one_link_per_kind() {
-    let nodes = [LinkedNode::start(1), LinkedNode::start(2), LinkedNode::start(3)];
-    let members = nodes.each_ref().map(|linked| linked.node.member());
+    let nodes = [LinkTestNode::start(1), LinkTestNode::start(2), LinkTestNode::start(3)];
+    let members = nodes.each_ref().map(|linked| linked.node.as_member());
     nodes
         .iter()
         .for_each(|linked| linked.set_members(&membership(&members)));
@@ -66,7 +66,7 @@ async fn each_member_pair_has_one_link_per_kind() {
 
 #[tokio::test]
 async fn frames_of_any_size_arrive_in_order_in_both_directions() {
-    let pair = linked_pair().await;
+    let pair = start_connected_pair().await;
     let (here, there) = (&pair.first_links[&Distro], &pair.second_links[&Distro]);
     let sizes = (0..2_000).map(|number| match number % 100 {
         7 => 0,
@@ -91,7 +91,7 @@ async fn frames_of_any_size_arrive_in_order_in_both_directions() {
 /// continue.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn full_link_returns_error_without_blocking_other_links() {
-    let pair = linked_pair().await;
+    let pair = start_connected_pair().await;
     let here = &pair.first_links[&Forward];
     pair.second.recorder.block_frames(Some(Forward));
     let mut taken = 0;
@@ -124,7 +124,7 @@ async fn full_link_returns_error_without_blocking_other_links() {
 
 #[tokio::test]
 async fn closed_link_is_reestablished() {
-    let mut pair = linked_pair().await;
+    let mut pair = start_connected_pair().await;
     for kind in LinkKind::ALL {
         pair.first_links[&kind].close();
         assert_eq!(pair.first_links[&kind].send(Bytes::new()), Err(FrameRejected));
@@ -137,7 +137,7 @@ async fn closed_link_is_reestablished() {
 /// A malformed frame ends its link, whichever side receives it. The frames before it are processed.
 #[tokio::test]
 async fn malformed_frame_closes_only_its_link() {
-    let mut pair = linked_pair().await;
+    let mut pair = start_connected_pair().await;
     for round in 1..=2 {
         let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
         for frame in ["good", "nonsense", "never told"] {
@@ -223,7 +223,7 @@ async fn only_member_with_lower_id_may_open_link() {
 /// Frames that were already read or buffered when a link is reset are not delivered; the next link works.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn reset_discards_buffered_frames() {
-    let mut pair = linked_pair().await;
+    let mut pair = start_connected_pair().await;
     for resetting in [1, 2] {
         let (of, sender, receiver, link) = match resetting {
             1 => (&pair.first, &pair.second_links, &pair.first, &pair.first_links),
@@ -257,7 +257,7 @@ async fn reset_discards_buffered_frames() {
 /// A node that was suspended processes no frame received in the meantime, whether or not it has reset its links.
 #[tokio::test]
 async fn suspended_node_delivers_no_frames() {
-    let mut pair = linked_pair().await;
+    let mut pair = start_connected_pair().await;
     for late in [1, 2] {
         let (notes, sender) = match late {
             1 => (&pair.first.recorder, &pair.second_links),
@@ -344,7 +344,7 @@ async fn link_opened_before_reset_is_not_established() {
 async fn both_sides_detect_cut_and_unresponsive_connections() {
     let ways = [TestProxy::new().await, TestProxy::new().await];
     let nodes = [(1, &ways[0]), (2, &ways[1])].map(|(id, way)| {
-        let linked = LinkedNode::start_with_config(TestNodeConfig {
+        let linked = LinkTestNode::start_with_config(TestNodeConfig {
             advertised: Some(way.address.clone()),
             ..TestNodeConfig::new(id)
         });
@@ -374,13 +374,13 @@ async fn both_sides_detect_cut_and_unresponsive_connections() {
 
 #[tokio::test]
 async fn links_track_membership_and_address_changes() {
-    let LinkedPair {
+    let ConnectedNodePair {
         first,
         second,
         first_links,
         second_links,
-    } = linked_pair().await;
-    let (first_member, second_member) = (first.node.member(), second.node.member());
+    } = start_connected_pair().await;
+    let (first_member, second_member) = (first.node.as_member(), second.node.as_member());
     second.set_members(&membership(std::slice::from_ref(&second_member)));
     second.wait_until_closed(&second_links[&Distro]).await;
     first.wait_until_closed(&first_links[&Distro]).await;
@@ -390,9 +390,9 @@ async fn links_track_membership_and_address_changes() {
     // node connects to it.
     second.node.stop().await;
     first.wait_until_closed(&first_links).await;
-    let moved = LinkedNode::start(2);
+    let moved = LinkTestNode::start(2);
     assert_ne!(moved.node.address, second_member.address.parse().unwrap());
-    moved.set_members(&membership(&[first_member.clone(), moved.node.member()]));
+    moved.set_members(&membership(&[first_member.clone(), moved.node.as_member()]));
     let second_links = moved.wait_until_opened(Distro, first.node.id).await;
     let first_links = first.wait_until_opened(Distro, moved.node.id).await;
     first_links.send("there you are".into()).unwrap();
@@ -406,7 +406,7 @@ async fn links_track_membership_and_address_changes() {
 
 #[tokio::test]
 async fn shutdown_closes_links_and_notifies_service() {
-    let LinkedPair { first, second, .. } = linked_pair().await;
+    let ConnectedNodePair { first, second, .. } = start_connected_pair().await;
     let notes = [first.recorder.clone(), second.recorder.clone()];
     first.node.stop().await;
     second.node.stop().await;
@@ -420,7 +420,7 @@ async fn shutdown_closes_links_and_notifies_service() {
 async fn throughput_of_links() {
     const FRAMES: usize = 200_000;
     const WINDOW: usize = 10_000;
-    let pair = linked_pair().await;
+    let pair = start_connected_pair().await;
     let (here, there) = (&pair.first_links[&Forward], &pair.second_links[&Forward]);
     let frame = Bytes::from_static(&[7; 200]);
     let started = crate::clock::now();

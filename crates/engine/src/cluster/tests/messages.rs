@@ -18,7 +18,7 @@ async fn messages_of_one_class_arrive_in_order() {
     for round in 0..10_000 {
         first.transport.send(second.id, first.heartbeat(round));
     }
-    let received = second.receive(first.id, 10_000).await;
+    let received = second.receive_messages(first.id, 10_000).await;
     let sent: Vec<Message> = (0..10_000).map(|round| first.heartbeat(round)).collect();
     assert!(received == sent, "order or content is not what was sent");
     let lanes = &first.transport.peers()[0].lanes;
@@ -49,7 +49,7 @@ async fn log_entries_arrive_with_unchanged_bytes_and_checksums() {
     }));
     first.transport.send(second.id, append.clone());
     assert!(
-        second.receive(first.id, 1).await == [append],
+        second.receive_messages(first.id, 1).await == [append],
         "an append was changed on its way"
     );
 }
@@ -69,7 +69,7 @@ async fn large_proposal_batch_is_split_into_several_messages() {
         .send(second.id, first.message(Body::Forward(proposals.clone())));
     let mut received = Vec::new();
     while received.len() < proposals.len() {
-        for message in second.receive(first.id, 1).await {
+        for message in second.receive_messages(first.id, 1).await {
             let Body::Forward(part) = message.body else {
                 panic!("not a forward")
             };
@@ -90,7 +90,7 @@ async fn snapshot_reaches_member_after_outage() {
         id: NodeId(2),
         incarnation: test_identity(2).incarnation,
     };
-    first.transport.set_members(&membership(&[first.member(), away]));
+    first.transport.set_members(&membership(&[first.as_member(), away]));
     let is_dropped = || {
         let peers = first.transport.peers();
         let bulk = peers[0]
@@ -111,7 +111,7 @@ async fn snapshot_reaches_member_after_outage() {
     });
     second
         .transport
-        .set_members(&membership(&[first.member(), second.member()]));
+        .set_members(&membership(&[first.as_member(), second.as_member()]));
     let resend = async {
         loop {
             // Resend lost messages, as the raft core does.
@@ -124,7 +124,7 @@ async fn snapshot_reaches_member_after_outage() {
         }
     };
     tokio::select! {
-        received = second.receive(first.id, 1) => assert_eq!(received[0], first.message(snapshot_chunk(1))),
+        received = second.receive_messages(first.id, 1) => assert_eq!(received[0], first.message(snapshot_chunk(1))),
         () = resend => {}
     }
 }
@@ -156,7 +156,7 @@ async fn stalled_snapshot_does_not_block_heartbeats() {
     for round in 0..100 {
         first.transport.send(second.id, first.heartbeat(round));
     }
-    let heartbeats = second.receive(first.id, 100).await;
+    let heartbeats = second.receive_messages(first.id, 100).await;
     assert!(
         heartbeats
             .iter()
@@ -164,7 +164,7 @@ async fn stalled_snapshot_does_not_block_heartbeats() {
     );
     *open.0.lock().unwrap() = true;
     open.1.notify_all();
-    assert_eq!(second.receive(first.id, 12).await.len(), 12);
+    assert_eq!(second.receive_messages(first.id, 12).await.len(), 12);
 }
 
 #[tokio::test]
@@ -180,7 +180,7 @@ async fn full_queue_drops_messages_and_reports_loss() {
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), silent.clone()]));
+        .set_members(&membership(&[first.as_member(), silent.clone()]));
     for offset in 0..17 {
         first
             .transport
@@ -204,7 +204,7 @@ async fn full_queue_drops_messages_and_reports_loss() {
 #[tokio::test]
 async fn restarted_peer_is_reconnected() {
     let (first, second) = start_node_pair().await;
-    let member = second.member();
+    let member = second.as_member();
     let address = second.stop().await;
     first
         .wait_for_event("the report of a break", |event| match event {
@@ -225,7 +225,7 @@ async fn restarted_peer_is_reconnected() {
         })
         .await;
     first.transport.send(again.id, first.heartbeat(7));
-    assert_eq!(again.receive(first.id, 1).await, [first.heartbeat(7)]);
+    assert_eq!(again.receive_messages(first.id, 1).await, [first.heartbeat(7)]);
 }
 
 #[tokio::test]
@@ -235,14 +235,14 @@ async fn moved_member_is_reached_at_new_host_and_port() {
     let moved = TestNode::start(2);
     let by_name = Member {
         address: format!("localhost:{}", moved.address.port()),
-        ..moved.member()
+        ..moved.as_member()
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), by_name]));
+        .set_members(&membership(&[first.as_member(), by_name]));
     first.wait_connected(&moved).await;
     first.transport.send(moved.id, first.heartbeat(1));
-    assert_eq!(moved.receive(first.id, 1).await, [first.heartbeat(1)]);
+    assert_eq!(moved.receive_messages(first.id, 1).await, [first.heartbeat(1)]);
 }
 
 /// A new member gets messages from a leader that is not in the membership it knows, and must respond to them.
@@ -251,16 +251,16 @@ async fn caller_outside_known_membership_gets_responses() {
     let (leader, learner) = (TestNode::start(1), TestNode::start(2));
     leader
         .transport
-        .set_members(&membership(&[leader.member(), learner.member()]));
+        .set_members(&membership(&[leader.as_member(), learner.as_member()]));
     leader.wait_connected(&learner).await;
     leader.transport.send(learner.id, leader.heartbeat(1));
-    learner.receive(leader.id, 1).await;
+    learner.receive_messages(leader.id, 1).await;
     learner.transport.send(leader.id, learner.heartbeat(2));
-    assert_eq!(leader.receive(learner.id, 1).await, [learner.heartbeat(2)]);
+    assert_eq!(leader.receive_messages(learner.id, 1).await, [learner.heartbeat(2)]);
     assert!(learner.transport.peers()[0].is_non_member);
     learner
         .transport
-        .set_members(&membership(&[leader.member(), learner.member()]));
+        .set_members(&membership(&[leader.as_member(), learner.as_member()]));
     let peers = learner.transport.peers();
     assert_eq!((peers.len(), peers[0].is_non_member), (1, false));
 }
@@ -271,11 +271,11 @@ async fn lagging_member_responds_to_newer_incarnation() {
     let (leader, lagging) = (TestNode::start(1), TestNode::start(2));
     let earlier = Member {
         incarnation: Incarnation(1),
-        ..leader.member()
+        ..leader.as_member()
     };
     lagging
         .transport
-        .set_members(&membership(&[earlier, lagging.member()]));
+        .set_members(&membership(&[earlier, lagging.as_member()]));
     lagging
         .wait_for_event("the refusal", |event| match event {
             PeerEvent::RejectedBy(peer, HandshakeRejection::OtherIncarnation { expected, found, .. }) => {
@@ -290,12 +290,12 @@ async fn lagging_member_responds_to_newer_incarnation() {
         .await;
     leader
         .transport
-        .set_members(&membership(&[leader.member(), lagging.member()]));
+        .set_members(&membership(&[leader.as_member(), lagging.as_member()]));
     leader.wait_connected(&lagging).await;
     leader.transport.send(lagging.id, leader.heartbeat(1));
-    lagging.receive(leader.id, 1).await;
+    lagging.receive_messages(leader.id, 1).await;
     lagging.transport.send(leader.id, lagging.heartbeat(2));
-    assert_eq!(leader.receive(lagging.id, 1).await, [lagging.heartbeat(2)]);
+    assert_eq!(leader.receive_messages(lagging.id, 1).await, [lagging.heartbeat(2)]);
 }
 
 #[tokio::test]
@@ -304,8 +304,8 @@ async fn leaving_member_receives_queued_messages() {
     for round in 0..1_000 {
         first.transport.send(second.id, first.heartbeat(round));
     }
-    first.transport.set_members(&membership(&[first.member()]));
-    assert_eq!(second.receive(first.id, 1_000).await.len(), 1_000);
+    first.transport.set_members(&membership(&[first.as_member()]));
+    assert_eq!(second.receive_messages(first.id, 1_000).await.len(), 1_000);
     assert!(first.transport.peers().is_empty());
     first.transport.send(raft::NodeId(9), first.heartbeat(0));
     assert_eq!(first.transport.unroutable_message_count(), 1);
@@ -327,8 +327,8 @@ async fn calls_are_authorized_by_caller_kind() {
     let cases = [
         (CallerKind::Joiner, joiner.clone(), join.clone(), true),
         (CallerKind::Joiner, joiner, Call::Transfer(None), false),
-        (CallerKind::Operator, Identity::operator(), Call::Status, true),
-        (CallerKind::Operator, Identity::operator(), join, false),
+        (CallerKind::Operator, Identity::for_cli_command(), Call::Status, true),
+        (CallerKind::Operator, Identity::for_cli_command(), join, false),
         (CallerKind::Member, test_identity(2), Call::Transfer(None), true),
     ];
     for (kind, identity, call, allowed) in cases {
@@ -354,7 +354,7 @@ async fn calls_are_authorized_by_caller_kind() {
 async fn shutdown_stops_all_tasks() {
     let (first, second) = start_node_pair().await;
     first.transport.send(second.id, first.message(snapshot_chunk(0)));
-    second.receive(first.id, 1).await;
+    second.receive_messages(first.id, 1).await;
     first.stop().await;
     second.stop().await;
 }

@@ -14,7 +14,7 @@ async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
     let second = TestNode::start(2);
     first
         .transport
-        .set_members(&membership(&[first.member(), second.member()]));
+        .set_members(&membership(&[first.as_member(), second.as_member()]));
     let reason = first
         .wait_for_event("a refusal", |event| match event {
             PeerEvent::RejectedBy(_, reason) => Some(reason),
@@ -26,7 +26,7 @@ async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
     assert_eq!(
         second
             .peer_server
-            .counts()
+            .counters()
             .admitted
             .load(std::sync::atomic::Ordering::Relaxed),
         0
@@ -46,7 +46,7 @@ async fn server_without_token_accepts_only_local_callers() {
     let near = TestNode::start_with_config(unset());
     assert!(connect_as_operator(&near, ClusterToken::unset()).await.is_ok());
     let far = TestNode::start_with_config(TestNodeConfig {
-        is_local: is_never_local,
+        is_local: treat_every_address_as_remote,
         ..unset()
     });
     for token in [ClusterToken::unset(), ClusterToken::new("secret")] {
@@ -59,7 +59,7 @@ async fn server_without_token_accepts_only_local_callers() {
     }
     // Without a token, this node does not connect to another machine either, because it could not authenticate the
     // peer.
-    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(is_never_local);
+    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(treat_every_address_as_remote);
     let address = near.address.to_string();
     let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
         .await
@@ -101,11 +101,11 @@ async fn different_node_at_member_address_gets_no_messages() {
     let (first, second) = (TestNode::start(1), TestNode::start(2));
     let wrong_id = Member {
         id: NodeId(3),
-        ..second.member()
+        ..second.as_member()
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), wrong_id]));
+        .set_members(&membership(&[first.as_member(), wrong_id]));
     let reason = wait_for_rejection_from_peer(&first, NodeId(3)).await;
     assert_eq!(
         reason,
@@ -116,11 +116,11 @@ async fn different_node_at_member_address_gets_no_messages() {
     );
     let wrong_life = Member {
         incarnation: Incarnation(5),
-        ..second.member()
+        ..second.as_member()
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), wrong_life]));
+        .set_members(&membership(&[first.as_member(), wrong_life]));
     let reason = wait_for_rejection_from_peer(&first, NodeId(2)).await;
     let expected = Incarnation(5);
     assert_eq!(
@@ -143,7 +143,7 @@ async fn bootstrapping_node_detects_it_is_member_of_existing_cluster() {
     let founder = TestNode::start_with_config(setup);
     member
         .transport
-        .set_members(&membership(&[member.member(), founder.member()]));
+        .set_members(&membership(&[member.as_member(), founder.as_member()]));
     let (caller, target, reason) = wait_for_rejected_caller(&founder).await;
     assert_eq!(
         (caller.kind, caller.identity.cluster_id),
@@ -171,7 +171,7 @@ async fn node_detects_it_is_listed_as_member_of_another_cluster() {
     let other = TestNode::start_with_config(setup);
     member
         .transport
-        .set_members(&membership(&[member.member(), other.member()]));
+        .set_members(&membership(&[member.as_member(), other.as_member()]));
     let (caller, target, reason) = wait_for_rejected_caller(&other).await;
     assert_eq!(
         (caller.identity.cluster_id, target.node_id),
@@ -229,7 +229,7 @@ async fn non_peer_port_is_reported() {
 }
 
 fn operator_credentials(token: ClusterToken) -> Credentials {
-    Credentials::new(token, CallerKind::Operator, Identity::operator())
+    Credentials::new(token, CallerKind::Operator, Identity::for_cli_command())
 }
 
 async fn connect_as_operator(to: &TestNode, token: ClusterToken) -> Result<PeerClient, DialError> {

@@ -187,7 +187,7 @@ impl TestNode {
         }
     }
 
-    pub(super) fn member(&self) -> Member {
+    pub(super) fn as_member(&self) -> Member {
         let Identity {
             node_id: id,
             incarnation,
@@ -248,7 +248,7 @@ impl TestNode {
     }
 
     /// Waits for the next `count` messages from a node.
-    pub(super) async fn receive(&self, from: NodeId, count: usize) -> Vec<Message> {
+    pub(super) async fn receive_messages(&self, from: NodeId, count: usize) -> Vec<Message> {
         let mut all = Vec::new();
         self.wait_for_event("messages", |event| {
             if let PeerEvent::Messages(sender, messages) = event {
@@ -280,7 +280,7 @@ pub(super) fn test_identity(id: u64) -> Identity {
         boot: Boot(1),
         feature_level: 1,
         address: String::new(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 
@@ -322,7 +322,7 @@ pub(super) async fn start_node_pair() -> (TestNode, TestNode) {
 }
 
 pub(super) async fn connect_nodes(first: &TestNode, second: &TestNode) {
-    let members = membership(&[first.member(), second.member()]);
+    let members = membership(&[first.as_member(), second.as_member()]);
     first.transport.set_members(&members);
     second.transport.set_members(&members);
     first.wait_connected(second).await;
@@ -356,6 +356,6 @@ pub(super) async fn connect_authenticated(
     send
 }
 
-pub(super) fn is_never_local(_: IpAddr) -> bool {
+pub(super) fn treat_every_address_as_remote(_: IpAddr) -> bool {
     false
 }

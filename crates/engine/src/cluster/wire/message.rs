@@ -4,7 +4,7 @@ use bytes::Bytes;
 use raft::{
     AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Entry, Heartbeat, HeartbeatReply,
     Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply,
-    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, SuspicionCleared, Term, VoteReply, VoteRequest,
+    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest,
 };
 use storage::codec;
 
@@ -63,9 +63,9 @@ fn body_to_proto(body: &Body) -> Head {
             asked: reply.chunk_offset,
             installed: reply.installed.map(|index| index.0),
         }),
-        Body::Forward(proposals) => Head::Forward(forward_to_proto(proposals)),
+        Body::Forward(proposals) => Head::Forward(forwarded_proposals_to_proto(proposals)),
         Body::ForwardReply(outcomes) => Head::ForwardReply(pb::ForwardReply {
-            outcomes: outcomes.iter().map(outcome_to_proto).collect(),
+            outcomes: outcomes.iter().map(proposal_outcome_to_proto).collect(),
         }),
         Body::ReadIndex(ids) => Head::ReadIndex(pb::ReadIndex {
             ids: ids.iter().map(|id| id.0).collect(),
@@ -116,7 +116,7 @@ fn snapshot_meta_to_proto(meta: &SnapshotMeta) -> pb::SnapshotMeta {
     }
 }
 
-fn forward_to_proto(proposals: &[Proposal]) -> pb::Forward {
+fn forwarded_proposals_to_proto(proposals: &[Proposal]) -> pb::Forward {
     let proposals = proposals
         .iter()
         .map(|proposal| pb::Proposal {
@@ -128,7 +128,7 @@ fn forward_to_proto(proposals: &[Proposal]) -> pb::Forward {
     pb::Forward { proposals }
 }
 
-fn outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
+fn proposal_outcome_to_proto(outcome: &ProposalOutcome) -> pb::ProposalOutcome {
     let result = match outcome.result {
         Ok(id) => pb::proposal_outcome::Result::Appended(entry_id_to_proto(id)),
         Err(rejection) => pb::proposal_outcome::Result::Refused(refusal_to_proto(rejection)),
@@ -200,18 +200,18 @@ fn body_from_proto(head: Head, tail: Bytes) -> Result<Body, DecodeError> {
             chunk_offset: reply.asked,
             installed: reply.installed.map(Index),
         }),
-        Head::Forward(forward) => Body::Forward(forward_from_proto(forward)),
+        Head::Forward(forward) => Body::Forward(forwarded_proposals_from_proto(forward)),
         Head::ForwardReply(reply) => Body::ForwardReply(
             reply
                 .outcomes
                 .into_iter()
-                .map(outcome_from_proto)
+                .map(proposal_outcome_from_proto)
                 .collect::<Result<_, _>>()?,
         ),
         Head::ReadIndex(read) => Body::ReadIndex(read.ids.into_iter().map(ReadId).collect()),
         Head::ReadIndexReply(reply) => Body::ReadIndexReply(read_index_reply_from_proto(reply)?),
         Head::TimeoutNow(pb::TimeoutNow {}) => Body::TimeoutNow,
-        Head::Cleared(cleared) => Body::Cleared(SuspicionCleared {
+        Head::Cleared(cleared) => Body::Cleared(DataLossRepaired {
             suspicion: Boot(cleared.suspicion),
             boot: Boot(cleared.boot),
         }),
@@ -288,7 +288,7 @@ fn snapshot_meta_from_proto(meta: Option<pb::SnapshotMeta>) -> Result<SnapshotMe
     })
 }
 
-fn forward_from_proto(forward: pb::Forward) -> Vec<Proposal> {
+fn forwarded_proposals_from_proto(forward: pb::Forward) -> Vec<Proposal> {
     forward
         .proposals
         .into_iter()
@@ -300,7 +300,7 @@ fn forward_from_proto(forward: pb::Forward) -> Vec<Proposal> {
         .collect()
 }
 
-fn outcome_from_proto(outcome: pb::ProposalOutcome) -> Result<ProposalOutcome, DecodeError> {
+fn proposal_outcome_from_proto(outcome: pb::ProposalOutcome) -> Result<ProposalOutcome, DecodeError> {
     let result = match outcome.result.ok_or(DecodeError::Unknown)? {
         pb::proposal_outcome::Result::Appended(id) => Ok(entry_id_from_proto(Some(id))),
         pb::proposal_outcome::Result::Refused(rejection) => {

@@ -4,7 +4,7 @@ use raft::{
     AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Configuration, DiskSpaceLevel, EntryId,
     EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId,
     ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
-    SuspicionCleared, Term, VoteReply, VoteRequest,
+    DataLossRepaired, Term, VoteReply, VoteRequest,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
@@ -315,7 +315,7 @@ fn random_body(random: &mut StdRng) -> Body {
             requester_boot: Boot(random_number(random)),
         }),
         14 => Body::TimeoutNow,
-        _ => Body::Cleared(SuspicionCleared {
+        _ => Body::Cleared(DataLossRepaired {
             suspicion: Boot(random_number(random)),
             boot: Boot(random_number(random)),
         }),

@@ -46,8 +46,8 @@ static BUCKET_REQUEST_SHAPE: MessageSchema = MessageSchema {
     bytes_max: BUCKET_REQUEST_BYTES_MAX,
     nested: &[],
 };
-static SERVICE_STAMP_SHAPE: MessageSchema = message_schema(4, &[]);
-static SERVICE_STAMP_LIST_SHAPE: MessageSchema = message_schema(0, &[(1, &SERVICE_STAMP_SHAPE)]);
+static SERVICE_TIMESTAMP_SHAPE: MessageSchema = message_schema(4, &[]);
+static SERVICE_TIMESTAMP_LIST_SHAPE: MessageSchema = message_schema(0, &[(1, &SERVICE_TIMESTAMP_SHAPE)]);
 static HEARTBEAT_SHAPE: MessageSchema = message_schema(0, &[(1, &INSTANCE)]);
 static FORWARD_REPLY_SHAPE: MessageSchema = message_schema(0, &[(4, &DELTAS)]);
 static FORWARDED_OPERATION_SHAPE: MessageSchema =
@@ -61,7 +61,7 @@ pub(super) static DISTRO: MessageSchema = message_schema(
         (4, &VERIFY_MESSAGE_SHAPE),
         (7, &BUCKET_REQUEST_SHAPE),
         (8, &RECORDS),
-        (9, &SERVICE_STAMP_LIST_SHAPE),
+        (9, &SERVICE_TIMESTAMP_LIST_SHAPE),
     ],
 );
 /// Schema of the messages on a request forwarding stream.
@@ -71,11 +71,11 @@ pub(super) static FORWARD: MessageSchema =
 /// Rejects a frame that would take more memory than about ten times its size.
 pub(super) fn check_decoded_size(frame: &[u8], shape: &MessageSchema) -> Result<(), WireError> {
     let mut left = BASE_WEIGHT_MAX + frame.len() / BYTES_PER_WEIGHT;
-    sum_nested_weights(frame, shape, &mut left)
+    sum_decoded_sizes(frame, shape, &mut left)
 }
 
 /// Sums the estimated decoded sizes of nested messages. The recursion depth is bounded by the message schemas.
-fn sum_nested_weights(mut message: &[u8], shape: &MessageSchema, left: &mut usize) -> Result<(), WireError> {
+fn sum_decoded_sizes(mut message: &[u8], shape: &MessageSchema, left: &mut usize) -> Result<(), WireError> {
     while !message.is_empty() {
         let (number, kind) = decode_key(&mut message)?;
         let nested = shape.nested.iter().find(|(field, _)| *field == number);
@@ -93,7 +93,7 @@ fn sum_nested_weights(mut message: &[u8], shape: &MessageSchema, left: &mut usiz
         *left = left
             .checked_sub(inner.weight)
             .ok_or(WireError::InvalidValue("too many values"))?;
-        sum_nested_weights(body, inner, left)?;
+        sum_decoded_sizes(body, inner, left)?;
         message = rest;
     }
     Ok(())

@@ -9,7 +9,7 @@ use domain::naming::PAGE_RECORDS_MAX;
 struct MessageGenerator(StdRng);
 
 impl MessageGenerator {
-    fn number(&mut self) -> u64 {
+    fn random_number(&mut self) -> u64 {
         match self.0.random_range(0..4) {
             0 => 0,
             1 => self.0.random_range(0..1_000),
@@ -29,8 +29,8 @@ impl MessageGenerator {
 
     fn origin(&mut self) -> Origin {
         Origin {
-            node: self.number(),
-            boot: self.number(),
+            node: self.random_number(),
+            boot: self.random_number(),
         }
     }
 
@@ -59,16 +59,16 @@ impl MessageGenerator {
         }
     }
 
-    fn delta(&mut self, service: &ServiceKey, service_stamp: Stamp) -> Delta {
+    fn delta(&mut self, service: &ServiceKey, service_stamp: Timestamp) -> Delta {
         let beats = self.random_bool();
         let owner = match beats {
             true => Owner::Heartbeats,
-            false => Owner::Connection(format!("c{}", self.number()).into()),
+            false => Owner::Connection(format!("c{}", self.random_number()).into()),
         };
         let body = match self.0.random_range(0..3) {
             0 => None,
             1 if beats => Some(RecordBody::Tombstone {
-                keep_ms: self.number(),
+                keep_ms: self.random_number(),
             }),
             _ => Some(RecordBody::Live {
                 instance: Arc::new(self.instance()),
@@ -81,23 +81,23 @@ impl MessageGenerator {
                 endpoint: self.endpoint(),
                 owner,
             },
-            revision: Revision(self.number()),
-            written: body.map(|body| (Stamp(self.number()), body)),
+            revision: Revision(self.random_number()),
+            written: body.map(|body| (Timestamp(self.random_number()), body)),
             service_stamp,
         }
     }
 
     fn logical_times(&mut self) -> LogicalTimes {
         LogicalTimes {
-            lists: Stamp(self.number()),
-            records: Stamp(self.number()),
+            lists: Timestamp(self.random_number()),
+            records: Timestamp(self.random_number()),
         }
     }
 
     fn deltas(&mut self) -> Vec<Delta> {
         let mut all = Vec::new();
         for _ in 0..self.0.random_range(0..4) {
-            let (service, stamp) = (self.service(), Stamp(self.number()));
+            let (service, stamp) = (self.service(), Timestamp(self.random_number()));
             for _ in 0..self.0.random_range(1..4) {
                 all.push(self.delta(&service, stamp));
             }
@@ -107,15 +107,15 @@ impl MessageGenerator {
 
     fn origin_digest(&mut self) -> OriginDigest {
         let mut checksums = Box::new([0; BUCKET_COUNT]);
-        checksums.iter_mut().for_each(|sum| *sum = self.number());
-        let (known, newest) = (self.number(), self.number());
+        checksums.iter_mut().for_each(|sum| *sum = self.random_number());
+        let (known, newest) = (self.random_number(), self.random_number());
         OriginDigest {
             origin: self.origin(),
             known: Revision(known),
             newest: Revision(newest.max(known)),
             checksums,
-            since_contact_ms: self.number(),
-            absent_ms: self.random_bool().then(|| self.number()),
+            since_contact_ms: self.random_number(),
+            absent_ms: self.random_bool().then(|| self.random_number()),
         }
     }
 
@@ -125,20 +125,20 @@ impl MessageGenerator {
                 origin: self.origin(),
                 known_revision: self
                     .random_bool()
-                    .then(|| (self.origin(), Revision(self.number()))),
-                incomplete: self.random_bool().then(|| IncompleteData {
-                    remaining_wait_ms: self.number(),
+                    .then(|| (self.origin(), Revision(self.random_number()))),
+                incomplete: self.random_bool().then(|| IncompleteRegistryStatus {
+                    remaining_wait_ms: self.random_number(),
                 }),
             },
             1 => Message::Changes(Arc::new(Batch {
                 origin: self.origin(),
-                from: Revision(self.number()),
-                through: Revision(self.number()),
+                from: Revision(self.random_number()),
+                through: Revision(self.random_number()),
                 deltas: self.deltas(),
             })),
             2 => Message::Ack {
                 origin: self.origin(),
-                known: Revision(self.number()),
+                known: Revision(self.random_number()),
                 resume: self.random_bool(),
             },
             3 => Message::Verify {
@@ -146,8 +146,8 @@ impl MessageGenerator {
                     .map(|_| self.origin_digest())
                     .collect(),
                 times: self.logical_times(),
-                incomplete: self.random_bool().then(|| IncompleteData {
-                    remaining_wait_ms: self.number(),
+                incomplete: self.random_bool().then(|| IncompleteRegistryStatus {
+                    remaining_wait_ms: self.random_number(),
                 }),
                 resync: self.random_bool(),
             },
@@ -155,7 +155,7 @@ impl MessageGenerator {
                 times: self.logical_times(),
             },
             5 => Message::RequestDigests,
-            7 => Message::Stamps((0..3).map(|_| (self.service(), Stamp(self.number()))).collect()),
+            7 => Message::Stamps((0..3).map(|_| (self.service(), Timestamp(self.random_number()))).collect()),
             6 => Message::RequestBuckets {
                 origin: self.origin(),
                 buckets: vec![self.0.random_range(0..BUCKET_COUNT), 0],
@@ -168,7 +168,7 @@ impl MessageGenerator {
             _ => Message::Bucket(BucketPage {
                 origin: self.origin(),
                 bucket: self.0.random_range(0..BUCKET_COUNT),
-                through: Revision(self.number()),
+                through: Revision(self.random_number()),
                 after: self
                     .random_bool()
                     .then(|| self.deltas().pop())
@@ -181,12 +181,12 @@ impl MessageGenerator {
     }
 
     fn frame(&mut self) -> Frame {
-        let id = self.number();
+        let id = self.random_number();
         if self.random_bool() {
             let result = [
                 OperationResult::Success,
                 OperationResult::Beat {
-                    interval_ms: self.number(),
+                    interval_ms: self.random_number(),
                 },
                 OperationResult::UnknownBeat,
                 OperationResult::WrongKind(Kind::Ephemeral),
@@ -217,8 +217,8 @@ impl MessageGenerator {
         };
         Frame::Request(Request {
             id,
-            received_stamp: Stamp(self.number()),
-            highest_known_stamp: Stamp(self.number()),
+            received_timestamp: Timestamp(self.random_number()),
+            highest_known_timestamp: Timestamp(self.random_number()),
             operation,
         })
     }
@@ -233,7 +233,7 @@ fn messages_round_trip() {
         assert_eq!(decoded, Ok(Some(message)), "seed {seed}");
         let frame = maker.frame();
         assert_eq!(
-            decode_forward(encode_forward(&frame)),
+            decode_forward_frame(encode_forward_frame(&frame)),
             Ok(Some(frame)),
             "seed {seed}"
         );
@@ -257,7 +257,7 @@ fn corrupt_frames_do_not_panic() {
         bytes.truncate(maker.0.random_range(0..=bytes.len()));
         // Any result is acceptable as long as decoding does not panic or trust a length beyond the end of the data.
         let _whatever = decode_message(bytes.clone().into());
-        let _whatever = decode_forward(bytes.into());
+        let _whatever = decode_forward_frame(bytes.into());
     }
 }
 
@@ -323,13 +323,13 @@ fn largest_distro_page_fits_frame_and_queue_limits() {
             },
             revision: Revision(u64::MAX),
             written: Some((
-                Stamp(u64::MAX),
+                Timestamp(u64::MAX),
                 RecordBody::Live {
                     instance: Arc::new(instance),
                     healthy: true,
                 },
             )),
-            service_stamp: Stamp(u64::MAX),
+            service_stamp: Timestamp(u64::MAX),
         }
     };
     let page = Message::Bucket(BucketPage {

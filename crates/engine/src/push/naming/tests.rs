@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use super::super::dirty_marks::{ItemSelection, MarkedItems};
+use super::super::dirty_marks::{ItemSelection, DirtyItems};
 use super::*;
 use domain::model::NamespaceId;
-use domain::naming::Stamp;
+use domain::naming::Timestamp;
 
 const MS: Duration = Duration::from_millis(1);
 
@@ -16,7 +16,7 @@ fn service_key(name: &str) -> ServiceKey {
 fn service_changed_event(name: &str) -> RegistryEvent {
     RegistryEvent::Changed {
         service: service_key(name),
-        stamp: Stamp(1),
+        stamp: Timestamp(1),
     }
 }
 
@@ -30,7 +30,7 @@ fn client_info(id: &str) -> NamingClientInfo {
     }
 }
 
-fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
+fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> ClientSubscriptions {
     let watch = push.register_client(client_info(id));
     for name in names {
         watch
@@ -40,8 +40,8 @@ fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingW
     watch
 }
 
-fn services(watch: &NamingWatch) -> Vec<String> {
-    let Some(MarkedItems {
+fn take_pending_services(watch: &ClientSubscriptions) -> Vec<String> {
+    let Some(DirtyItems {
         selection: ItemSelection::Some(marked),
         ..
     }) = watch.watcher().marks.take()
@@ -76,11 +76,11 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
         "what nobody subscribes to is not kept"
     );
     tokio::time::sleep(MS).await;
-    assert_eq!((services(&a), services(&b)), (vec!["x".to_owned()], vec![]));
+    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["x".to_owned()], vec![]));
     push.on_events(vec![service_changed_event("y")]);
     tokio::time::sleep(MS).await;
     assert_eq!(
-        (services(&a), services(&b)),
+        (take_pending_services(&a), take_pending_services(&b)),
         (vec!["y".to_owned()], vec!["y".to_owned()])
     );
 }
@@ -97,7 +97,7 @@ async fn change_burst_is_coalesced_and_last_change_is_pushed() {
             push.on_events(vec![service_changed_event("x")]);
         }
         tokio::time::sleep(MS).await;
-        if !services(&watches[50]).is_empty() {
+        if !take_pending_services(&watches[50]).is_empty() {
             reported += 1;
             last |= ms >= 699;
         }
@@ -116,7 +116,7 @@ async fn ten_thousand_subscribers_are_all_notified() {
         .collect();
     push.on_events(vec![service_changed_event("x")]);
     tokio::time::sleep(MS).await;
-    assert!(watches.iter().all(|watch| services(watch) == ["x"]));
+    assert!(watches.iter().all(|watch| take_pending_services(watch) == ["x"]));
     drop(watches);
     assert_eq!(push.subscription_counts(), (0, 0, 0));
     let shared = push.lock();
@@ -135,7 +135,7 @@ async fn remote_deregistration_triggers_liveness_check() {
         RegistryEvent::HiddenByTombstone("a".into()),
         RegistryEvent::HiddenByTombstone("gone".into()),
     ]);
-    assert_eq!((services(&a), services(&b)), (vec!["proof".to_owned()], vec![]));
+    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["proof".to_owned()], vec![]));
 }
 
 #[test]

@@ -144,7 +144,7 @@ async fn token_signed_with_public_data_is_rejected() {
         json!({"iss": provider.issuer(), "aud": "api", "client_id": "shop-ci", "exp": unix_time_secs() + 60});
     assert!(matches!(
         logins
-            .authenticate_application(&provider.token(claims.clone()))
+            .authenticate_application(&provider.issue_access_token(claims.clone()))
             .await,
         Some(Ok(_))
     ));
@@ -180,7 +180,7 @@ async fn applications_authenticate_with_access_tokens() {
     let logins_here = test_authenticator(&provider, &audience);
     let program = async |claims: Value| {
         logins_here
-            .authenticate_application(&provider.token(claims))
+            .authenticate_application(&provider.issue_access_token(claims))
             .await
     };
 
@@ -267,7 +267,7 @@ async fn applications_authenticate_with_access_tokens() {
     assert_eq!(logins_here.authenticate_application("a.b.c").await, None);
     let off = test_authenticator(&provider, &[]);
     assert_eq!(
-        off.authenticate_application(&provider.token(json!({"aud": "api", "azp": "shop-ci"})))
+        off.authenticate_application(&provider.issue_access_token(json!({"aud": "api", "azp": "shop-ci"})))
             .await,
         None
     );

@@ -20,8 +20,8 @@ fn members(count: u64) -> Configuration {
 }
 
 /// Builds the state digest after a log entry, for the shared history or a diverged one.
-fn digest_point(index: u64, history: u64) -> DigestPoint {
-    DigestPoint {
+fn digest_point(index: u64, history: u64) -> DigestAtIndex {
+    DigestAtIndex {
         index: Index(index),
         log: Checksum((index * 31 + history) as u32),
         state: Digest(u128::from(index * 7 + history)),
@@ -40,7 +40,7 @@ fn digests(points: impl IntoIterator<Item = (u64, u64)>) -> MemberDigests {
 }
 
 /// Runs a comparison round in which each member reports its state digest at one log index.
-fn run_round(comparison: &mut Comparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
+fn run_round(comparison: &mut StateComparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
     let digests = output
         .iter()
         .map(|(node, index, history)| (NodeId(*node), digests([(*index, *history)])));
@@ -58,7 +58,7 @@ fn summarize_divergences(found: &[Divergence]) -> Vec<(u64, Vec<u64>, bool)> {
 
 #[test]
 fn divergent_minority_is_reported_in_second_round() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     assert_eq!(
         run_round(&mut comparison, 3, &[(1, 5, 0), (2, 5, 0), (3, 5, 0)]),
         []
@@ -74,7 +74,7 @@ fn divergent_minority_is_reported_in_second_round() {
 
 #[test]
 fn no_member_is_blamed_without_agreeing_majority() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (3, 9, 1)];
     run_round(&mut comparison, 3, &output);
     assert_eq!(
@@ -90,7 +90,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
         [(1, vec![2], false), (1, vec![3], false), (2, vec![3], false)]
     );
     // Two of four members are not a majority; three of five are.
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 0), (3, 9, 1), (4, 9, 1)];
     run_round(&mut comparison, 4, &output);
     assert!(
@@ -98,7 +98,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
             .iter()
             .all(|found| !found.from_majority)
     );
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 0), (3, 9, 0), (4, 9, 1), (5, 9, 1)];
     run_round(&mut comparison, 5, &output);
     let found = summarize_divergences(&run_round(&mut comparison, 5, &output));
@@ -108,7 +108,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
 #[test]
 fn divergence_ends_only_with_later_agreement() {
     let differ = || {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         for index in [9, 10] {
             run_round(&mut comparison, 3, &[(1, index, 0), (2, index, 1), (3, index, 0)]);
         }
@@ -165,7 +165,7 @@ fn divergence_ends_only_with_later_agreement() {
 
 #[test]
 fn newest_digest_decides_and_older_ones_locate_divergence() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     for _ in 0..2 {
         let output = [
             (NodeId(1), digests([(64, 0), (128, 0), (192, 0), (200, 0)])),
@@ -189,11 +189,11 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
 
 #[test]
 fn only_logs_are_compared_across_digest_versions() {
-    let other_state = |index| DigestPoint {
+    let other_state = |index| DigestAtIndex {
         state: Digest(0),
         ..digest_point(index, 0)
     };
-    let said = |digest_version, point: DigestPoint| MemberDigests {
+    let said = |digest_version, point: DigestAtIndex| MemberDigests {
         boot: Boot(1),
         digest_version,
         points: [(point.index, point)].into(),
@@ -203,7 +203,7 @@ fn only_logs_are_compared_across_digest_versions() {
         (2, other_state(9), 0),
         (2, digest_point(9, 1), 1),
     ] {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         for _ in 0..2 {
             let said = [
                 (NodeId(1), digests([(9, 0)])),
@@ -236,7 +236,7 @@ fn raft_log_conflict_is_reported_without_replacing_digest_mismatch() {
         add_log_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
         assert_eq!(summarize_divergences(&found), [(1, vec![2], true)]);
     }
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 1), (3, 9, 1)];
     run_round(&mut comparison, 3, &output);
     let mut found = run_round(&mut comparison, 3, &output);
@@ -257,7 +257,7 @@ fn only_different_history_causes_divergence() {
             random ^= random << 17;
             random % end
         };
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         let mut applied = [1u64; 3];
         let mut boots = [1u64; 3];
         for turn in 0..60u64 {

@@ -2,45 +2,45 @@
 
 use super::withheld::recheck_permissions;
 use super::*;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::review::PermissionRecheckCounts;
 
 fn is_readable(key: &ConfigKey) -> bool {
     key.data_id() != "secret"
 }
 
-fn review_counts(reviewed: PermissionReview) -> (usize, usize, usize) {
+fn recheck_counts(reviewed: PermissionRecheckCounts) -> (usize, usize, usize) {
     (reviewed.suspended, reviewed.resumed, reviewed.withheld)
 }
 
 #[tokio::test(start_paused = true)]
 async fn denied_config_notifies_once_permission_is_granted() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1"), ("same", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let withheld = vec![listened_config("secret", "0"), listened_config("same", "1")];
-        watch.withhold(withheld).expect("room");
+        watch.record_denied_configs(withheld).expect("room");
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         node.publish("secret", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
         assert_eq!(
             (
                 watch.len(),
-                review_counts(recheck_permissions(&*node, &watch, &mut |_| true))
+                recheck_counts(recheck_permissions(&*node, &watch, &mut |_| true))
             ),
             (1, (0, 2, 0))
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(
             client.notified_data_ids(),
             ["secret"],
             "the other one has not changed"
         );
         node.publish("same", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["same"]);
     })
     .await;
@@ -49,35 +49,35 @@ async fn denied_config_notifies_once_permission_is_granted() {
 #[tokio::test(start_paused = true)]
 async fn revoked_permission_stops_only_affected_notifications() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("secret", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         assert_eq!(
-            review_counts(recheck_permissions(&*node, &watch, &mut |key| is_readable(key))),
+            recheck_counts(recheck_permissions(&*node, &watch, &mut |key| is_readable(key))),
             (1, 0, 1)
         );
         node.publish("secret", "2");
         node.publish("a", "2");
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
-            review_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
+            recheck_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
             (0, 1, 0)
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["secret"]);
         // The client was notified, so its version is unknown when the permission is revoked again.
         recheck_permissions(&*node, &watch, &mut |key| is_readable(key));
         node.publish("secret", "1");
         recheck_permissions(&*node, &watch, &mut |_| true);
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["secret"]);
         // A client that stops listening is removed, regardless of its permissions.
         recheck_permissions(&*node, &watch, &mut |key| is_readable(key));
         watch.unlisten([key("secret")].iter());
         assert_eq!(
-            review_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
+            recheck_counts(recheck_permissions(&*node, &watch, &mut |_| true)),
             (0, 0, 0)
         );
     })

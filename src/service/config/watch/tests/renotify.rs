@@ -2,7 +2,7 @@
 
 use super::*;
 
-fn notification_times_s(client: &Client) -> Vec<u64> {
+fn notification_times_s(client: &FakeClient) -> Vec<u64> {
     let notified = std::mem::take(&mut *client.notified.lock().unwrap());
     notified.into_iter().map(|(at, ..)| at).collect()
 }
@@ -14,11 +14,11 @@ async fn sleep_seconds(seconds: u64) {
 #[tokio::test(start_paused = true)]
 async fn notification_is_resent_three_times_without_refresh() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         node.publish("a", "2");
         sleep_seconds(600).await;
@@ -38,10 +38,10 @@ async fn notification_is_resent_three_times_without_refresh() {
 #[tokio::test(start_paused = true)]
 async fn notification_is_not_resent_after_refresh() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     let has = [("a", "1"), ("b", "1"), ("c", "1")];
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
         for name in ["a", "b", "c"] {
             node.publish(name, "2");
         }
@@ -52,11 +52,11 @@ async fn notification_is_not_resent_after_refresh() {
         // One client listens again, one reads the config, and one stops listening.
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&["a"])
+            ok_with_data_ids(&["a"])
         );
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "2")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         watch.record_read(&key("b"));
         watch.record_read(&key("unknown"));
@@ -74,9 +74,9 @@ async fn resending_recovers_dropped_concurrent_notifications() {
     let all: Vec<String> = (0..30).map(|number| format!("config {number:02}")).collect();
     let pairs: Vec<(&str, &str)> = all.iter().map(|name| (&**name, "1")).collect();
     let node = ScriptedNode::new(&pairs);
-    let (watch, client) = (open_test_watch(&node, "ip"), Client::default());
+    let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &pairs).await, ok_names(&[]));
+        assert_eq!(send_listen_request(&node, &watch, &pairs).await, ok_with_data_ids(&[]));
         for name in &all {
             node.publish(name, "2");
         }
@@ -95,7 +95,7 @@ async fn resending_recovers_dropped_concurrent_notifications() {
                 assert!(forgotten.len() < 30, "{forgotten:?}");
                 assert_eq!(
                     send_listen_request(&node, &watch, &[(&changed, "2")]).await,
-                    ok_names(&[])
+                    ok_with_data_ids(&[])
                 );
                 heard.insert(changed);
             }

@@ -28,27 +28,27 @@ async fn change_between_read_and_listen_notifies() {
     let node = ScriptedNode::new(&[("a", "2"), ("b", "2")]);
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        Client::default(),
+        FakeClient::default(),
     );
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(100).await;
         assert_eq!(
             send_listen_request(&node, &watch, &[("a", "1")]).await,
-            ok_names(&["a"])
+            ok_with_data_ids(&["a"])
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["a"]);
         assert_eq!(
             send_listen_request(&node, &watch, &[("b", "2")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         // The Rust SDK does read the listen response during its periodic comparison of all configs.
         let has = [("a", "1"), ("b", "1")];
         assert_eq!(
             send_listen_request(&node, &watch, &has).await,
-            ok_names(&["a", "b"])
+            ok_with_data_ids(&["a", "b"])
         );
-        settle().await;
+        wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), [""; 0]);
         // A client that never sends a request is notified too, as soon as there is a leader.
         node.leader.send_replace(false);
@@ -69,7 +69,7 @@ async fn unreported_configs_notify_after_reconnect() {
     sleep_seconds(5).await;
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "public")),
-        Client::default(),
+        FakeClient::default(),
     );
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(1).await;
@@ -82,7 +82,7 @@ async fn unreported_configs_notify_after_reconnect() {
         // For configs that the client has reported, there is one notification, as for any client.
         assert_eq!(
             send_listen_request(&node, &watch, &[("b", "2")]).await,
-            ok_names(&[])
+            ok_with_data_ids(&[])
         );
         node.publish("b", "3");
         node.publish("c", "2");
@@ -108,7 +108,7 @@ async fn unreadable_configs_do_not_notify() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        Client::default(),
+        FakeClient::default(),
     );
     run_with_pusher(&node, &watch, &client, async {
         node.publish("secret", "2");
@@ -132,7 +132,7 @@ async fn other_clients_get_no_speculative_notifications() {
     ] {
         let node = ScriptedNode::new(&[("a", "1")]);
         node.publish("a", "2");
-        let (watch, client) = (open_watch_for_client(&node, &who), Client::default());
+        let (watch, client) = (open_watch_for_client(&node, &who), FakeClient::default());
         run_with_pusher(&node, &watch, &client, async {
             node.publish("a", "3");
             sleep_seconds(80).await;
@@ -151,7 +151,7 @@ async fn lagging_node_sends_no_speculative_notifications() {
     *node.lag.lock().unwrap() = vec![("a", "3")];
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        Client::default(),
+        FakeClient::default(),
     );
     run_with_pusher(&node, &watch, &client, async {
         sleep_seconds(30).await;
@@ -171,7 +171,7 @@ async fn speculative_notifications_are_capped() {
     let node = ScriptedNode::new(&[]);
     let (watch, client) = (
         open_watch_for_client(&node, &rust_sdk_listener("config", "")),
-        Client::default(),
+        FakeClient::default(),
     );
     run_with_pusher(&node, &watch, &client, async {
         for round in 0..3 {

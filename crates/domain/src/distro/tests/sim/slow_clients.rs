@@ -14,7 +14,7 @@ const LATE_CLIENTS: usize = 4;
 const RESUBSCRIBE_PAUSE_MAX_MS: u64 = 12_000;
 
 /// A client that is connected and has not registered yet.
-struct RestoringClient {
+struct ResubscribingClient {
     index: usize,
     node: u64,
     connection: Arc<str>,
@@ -52,14 +52,14 @@ impl DistroSimulation {
             self.restart_node(id);
         }
         let restarted_ms = self.now_ms;
-        let mut restoring: Vec<RestoringClient> = Vec::new();
+        let mut restoring: Vec<ResubscribingClient> = Vec::new();
         for place in DEAD_CLIENTS + IMMEDIATE_CLIENTS..DEAD_CLIENTS + IMMEDIATE_CLIENTS + LATE_CLIENTS {
             self.advance_time(300);
             restoring.push(self.start_late_client(place));
         }
         while !restoring.is_empty() {
             self.step();
-            restoring.retain_mut(|client| self.step_restoring_client(client));
+            restoring.retain_mut(|client| self.step_resubscribing_client(client));
             self.assert_no_live_instance_removed();
             if self.now_ms > restarted_ms + GRACE_PERIOD_MS + 8_000 {
                 self.assert_dead_instances_removed();
@@ -76,13 +76,13 @@ impl DistroSimulation {
         }
     }
 
-    fn start_late_client(&mut self, index: usize) -> RestoringClient {
+    fn start_late_client(&mut self, index: usize) -> ResubscribingClient {
         let node = self.random.random_range(1..=NODES);
         let connection = self.new_connection_id(index);
         let there = self.node_time_ms(node);
         let registry = &mut self.nodes.get_mut(&node).expect("one of them").registry;
         registry.on_client_connected(there, &connection);
-        RestoringClient {
+        ResubscribingClient {
             index,
             node,
             connection,
@@ -93,7 +93,7 @@ impl DistroSimulation {
 
     /// Advances a client that restores its subscriptions and then registers. Returns false once the client has
     /// registered.
-    fn step_restoring_client(&mut self, client: &mut RestoringClient) -> bool {
+    fn step_resubscribing_client(&mut self, client: &mut ResubscribingClient) -> bool {
         if self.now_ms >= client.registers_ms {
             self.clients[client.index].transport = ClientTransport::Connected { to: None, next_ms: 0 };
             return false;
@@ -102,7 +102,7 @@ impl DistroSimulation {
             client.next_ms = self.now_ms + self.random.random_range(0..RESUBSCRIBE_PAUSE_MAX_MS);
             let there = self.node_time_ms(client.node);
             let node = self.nodes.get_mut(&client.node).expect("one of them");
-            node.registry.on_client_restoring(there, &client.connection);
+            node.registry.extend_reconnect_window(there, &client.connection);
         }
         true
     }

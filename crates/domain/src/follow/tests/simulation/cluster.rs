@@ -9,7 +9,7 @@ use crate::follow::{
     SyncRules, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
-use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_synced_instance};
+use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_mirrored_instance};
 
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
@@ -40,13 +40,13 @@ impl Cluster {
     pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
-            Some(client) => merge_with_synced_instance(&client.instance, copy),
+            Some(client) => merge_with_mirrored_instance(&client.instance, copy),
             None => Arc::clone(&self.sides.persistent.get(endpoint).or(copy)?.instance),
         };
         Some(self.sides.with_overrides(endpoint, &registered))
     }
 
-    pub(super) fn patch(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
+    pub(super) fn patch_override(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
         let set = self.sides.overrides.entry(endpoint.clone()).or_default();
         *set = set.with_patch(patch);
     }
@@ -60,13 +60,13 @@ impl Cluster {
     }
 
     pub(super) fn send_heartbeats(&self, nacos: &mut Nacos) {
-        for endpoint in self.sync_state.remote_copies() {
+        for endpoint in self.sync_state.mirrored_endpoints() {
             let Some(client) = self.sides.clients.get(endpoint) else {
                 continue;
             };
             if let (false, Some(Some(content))) = (
                 nacos.heartbeat(endpoint, Client::Http),
-                self.sync_state.remote_copy(endpoint),
+                self.sync_state.mirrored_instance(endpoint),
             ) {
                 assert!(client.healthy);
                 nacos.register(endpoint, Client::Http, with_sync_marker(content), true);
@@ -75,11 +75,11 @@ impl Cluster {
     }
 
     /// Compares both registries once. `is_lost` decides for each request whether it is dropped.
-    pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
+    pub(super) fn run_sync_cycle(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
-        let plan = self.sync_state.compare(ServiceSyncSnapshot {
+        let plan = self.sync_state.plan_sync(ServiceSyncSnapshot {
             now_ms,
-            remote: &nacos.list(self.session_id),
+            remote: &nacos.list_instances(self.session_id),
             local: &self.sides,
             rules: SyncRules {
                 keeps_edits: nacos.keeps_edits,
@@ -125,7 +125,7 @@ impl Cluster {
         }
         self.sides.persistent.extend(plan.stored.iter().cloned());
         for (endpoint, patch) in &plan.patches {
-            self.patch(endpoint, patch);
+            self.patch_override(endpoint, patch);
         }
         for (endpoint, copy) in plan.copies.iter().cloned() {
             match copy {
@@ -152,14 +152,14 @@ fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
         }
         (WriteOperation::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
         (WriteOperation::Edit, WriteTarget::Copy) if !nacos.keeps_edits => {
-            nacos.edit(endpoint, with_sync_marker(&write.registered))
+            nacos.edit_instance(endpoint, with_sync_marker(&write.registered))
         }
-        (WriteOperation::Edit, _) => nacos.edit(endpoint, plain),
+        (WriteOperation::Edit, _) => nacos.edit_instance(endpoint, plain),
         (WriteOperation::Unmark, _) => nacos.remove_sync_marker(endpoint),
         (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);
             assert!(
-                record.is_none_or(|record| record.is_copy || nacos.is_unlisted(&record)),
+                record.is_none_or(|record| record.is_copy || nacos.is_too_new_to_be_listed(&record)),
                 "{endpoint} is an application"
             );
         }

@@ -103,7 +103,7 @@ impl Nacos {
             .is_some()
     }
 
-    pub(super) fn edit(&mut self, endpoint: &Endpoint, instance: Arc<Instance>) {
+    pub(super) fn edit_instance(&mut self, endpoint: &Endpoint, instance: Arc<Instance>) {
         if self.keeps_edits {
             self.edits.entry(endpoint.clone()).or_default().0 = InstanceOverride {
                 weight: Some(instance.weight),
@@ -163,12 +163,12 @@ impl Nacos {
     }
 
     /// Whether a record is too recent to appear in lists, so that no other client can know of it.
-    pub(super) fn is_unlisted(&self, record: &Record) -> bool {
+    pub(super) fn is_too_new_to_be_listed(&self, record: &Record) -> bool {
         self.now_ms <= record.registered_ms + LIST_DELAY_MS
     }
 
     /// Whether an operator edit expires at about this time although its instance is registered.
-    pub(super) fn is_edit_expiring(&self, endpoint: &Endpoint) -> bool {
+    pub(super) fn is_override_expiring(&self, endpoint: &Endpoint) -> bool {
         let since_ms = self.duplicate_removed_ms.get(endpoint).map(|ms| self.now_ms - ms);
         since_ms.is_some_and(|ms| (EDIT_EXPIRY_MS - 6_000..EDIT_EXPIRY_MS + 10_000).contains(&ms))
     }
@@ -181,7 +181,7 @@ impl Nacos {
     }
 
     /// Lists the service as the registry sync worker reads it.
-    pub(super) fn list(&self, contact: u64) -> RemoteService {
+    pub(super) fn list_instances(&self, contact: u64) -> RemoteService {
         let mut there = RemoteService {
             session_id: Some(contact),
             ..RemoteService::default()

@@ -98,28 +98,28 @@ impl RecordingLinkService {
 }
 
 /// A test node with bidirectional peer streams (links).
-pub(super) struct LinkedNode {
+pub(super) struct LinkTestNode {
     pub(super) node: TestNode,
     pub(super) recorder: Arc<RecordingLinkService>,
     events: Mutex<mpsc::Receiver<LinkEvent>>,
-    _unblock: UnblockGuard,
+    _unblock: UnblockFramesOnDrop,
 }
 
 /// Releases blocked frames when it is dropped, so that a failed test does not hang.
-struct UnblockGuard(Arc<RecordingLinkService>);
+struct UnblockFramesOnDrop(Arc<RecordingLinkService>);
 
-impl Drop for UnblockGuard {
+impl Drop for UnblockFramesOnDrop {
     fn drop(&mut self) {
         self.0.block_frames(None);
     }
 }
 
-impl LinkedNode {
-    pub(super) fn start(id: u64) -> LinkedNode {
-        LinkedNode::start_with_config(TestNodeConfig::new(id))
+impl LinkTestNode {
+    pub(super) fn start(id: u64) -> LinkTestNode {
+        LinkTestNode::start_with_config(TestNodeConfig::new(id))
     }
 
-    pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkedNode {
+    pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkTestNode {
         let (events, received) = mpsc::channel(1 << 16);
         let recorder = Arc::new(RecordingLinkService {
             events,
@@ -131,9 +131,9 @@ impl LinkedNode {
             links: Some(recorder.clone()),
             ..setup
         });
-        LinkedNode {
+        LinkTestNode {
             node,
-            _unblock: UnblockGuard(recorder.clone()),
+            _unblock: UnblockFramesOnDrop(recorder.clone()),
             recorder,
             events: Mutex::new(received),
         }
@@ -214,24 +214,24 @@ impl LinkedNode {
 }
 
 /// Two nodes and the link between them as seen by each.
-pub(super) struct LinkedPair {
-    pub(super) first: LinkedNode,
-    pub(super) second: LinkedNode,
+pub(super) struct ConnectedNodePair {
+    pub(super) first: LinkTestNode,
+    pub(super) second: LinkTestNode,
     pub(super) first_links: BTreeMap<LinkKind, Link>,
     pub(super) second_links: BTreeMap<LinkKind, Link>,
 }
 
-pub(super) async fn linked_pair() -> LinkedPair {
-    connect_pair(LinkedNode::start(1), LinkedNode::start(2)).await
+pub(super) async fn start_connected_pair() -> ConnectedNodePair {
+    connect_pair(LinkTestNode::start(1), LinkTestNode::start(2)).await
 }
 
-pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> LinkedPair {
-    let members = membership(&[first.node.member(), second.node.member()]);
+pub(super) async fn connect_pair(first: LinkTestNode, second: LinkTestNode) -> ConnectedNodePair {
+    let members = membership(&[first.node.as_member(), second.node.as_member()]);
     second.set_members(&members);
     first.set_members(&members);
     let first_links = first.wait_for_both_links(second.node.id).await;
     let second_links = second.wait_for_both_links(first.node.id).await;
-    LinkedPair {
+    ConnectedNodePair {
         first,
         second,
         first_links,
@@ -239,7 +239,7 @@ pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> Linke
     }
 }
 
-impl LinkedPair {
+impl ConnectedNodePair {
     /// Waits until both sides have seen the link of this kind close, and a new link transfers frames.
     pub(super) async fn wait_for_reconnect(&mut self, kind: LinkKind) {
         self.first.wait_until_closed(&self.first_links[&kind]).await;
@@ -267,7 +267,7 @@ pub(super) fn numbered_frame(number: usize) -> Bytes {
     Bytes::from(frame)
 }
 
-impl LinkedNode {
+impl LinkTestNode {
     pub(super) async fn wait_until_all_closed(&self, links: &BTreeMap<LinkKind, Link>) {
         let mut left: BTreeSet<LinkId> = links.values().map(Link::id).collect();
         while !left.is_empty() {
@@ -290,20 +290,20 @@ impl LinkedNode {
 }
 
 /// Starts node 2 in a cluster with the member `other`, which is unreachable.
-pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkedNode {
-    let node = LinkedNode::start(2);
+pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkTestNode {
+    let node = LinkTestNode::start(2);
     let member = raft::Member {
         id: other.node_id,
         incarnation: other.incarnation,
         address: "127.0.0.1:1".to_owned(),
     };
-    node.set_members(&membership(&[member, node.node.member()]));
+    node.set_members(&membership(&[member, node.node.as_member()]));
     node
 }
 
 pub(super) type OpenedStream = (http::Response<h2::RecvStream>, h2::SendStream<Bytes>);
 
-pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &str) -> OpenedStream {
+pub(super) async fn request_link(to: &LinkTestNode, identity: &Identity, path: &str) -> OpenedStream {
     let credentials = Credentials::new(to.node.token.clone(), CallerKind::Member, identity.clone());
     request_link_with_credentials(to, &credentials, path).await
 }
@@ -311,7 +311,7 @@ pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &st
 /// Opens a stream with these credentials, for tests that send arbitrary data. The connection lives until the node
 /// stops.
 pub(super) async fn request_link_with_credentials(
-    to: &LinkedNode,
+    to: &LinkTestNode,
     credentials: &Credentials,
     path: &str,
 ) -> OpenedStream {
