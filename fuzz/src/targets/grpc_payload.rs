@@ -157,8 +157,8 @@ fn encode_checked_payload<M: Message>(message: &M) -> Payload {
 fn contains_json_null(value: &serde_json::Value) -> bool {
     match value {
         serde_json::Value::Null => true,
-        serde_json::Value::Array(items) => items.iter().any(has_null),
-        serde_json::Value::Object(fields) => fields.values().any(has_null),
+        serde_json::Value::Array(items) => items.iter().any(contains_json_null),
+        serde_json::Value::Object(fields) => fields.values().any(contains_json_null),
         _ => false,
     }
 }

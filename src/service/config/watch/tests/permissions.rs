@@ -1,8 +1,8 @@
 //! Clients that listen to configs without the permission to read them.
 
-use super::withheld::recheck_permissions;
+use super::denied_configs::recheck_permissions;
 use super::*;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 
 fn is_readable(key: &ConfigKey) -> bool {
     key.data_id() != "secret"

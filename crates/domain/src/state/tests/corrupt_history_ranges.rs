@@ -47,7 +47,7 @@ fn node_with_histories(voters: &[u64]) -> (Node, Log) {
 fn corrupt_history_range_table(node: &Node) {
     let any = key("x");
     let start = [
-        &[rows::HISTORY_RANGES.0],
+        &[row_codec::HISTORY_RANGES.0],
         any.as_bytes().strip_suffix(b"x").expect("a name"),
     ]
     .concat();
@@ -62,7 +62,7 @@ fn corrupt_history_range_table(node: &Node) {
             fs::write(&path, bytes).expect("writable");
         }
     }
-    let mut heads = node.state().tables().scan(rows::HISTORY_RANGES, &[]);
+    let mut heads = node.state().tables().scan(row_codec::HISTORY_RANGES, &[]);
     assert!(heads.any(|row| row.is_err()), "no head is damaged");
 }
 
@@ -82,7 +82,7 @@ fn sole_voter_rebuilds_corrupt_history_ranges() {
         // range.
         publish_all(&mut node, &mut log, 0);
         let scan = |table| node.state().tables().scan(table, &[]);
-        let rows = scan(rows::HISTORY).chain(scan(rows::HISTORY_DAYS));
+        let rows = scan(row_codec::HISTORY).chain(scan(row_codec::HISTORY_DAYS));
         rows.collect::<Result<Vec<_>, _>>().expect("readable")
     });
     assert!(intact == damaged);
