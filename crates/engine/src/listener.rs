@@ -50,6 +50,7 @@ use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
 use self::connection_handle::{ConnectionCommand, ConnectionStream};
+pub use self::coalescing_waker::coalesce_wakeups;
 pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
 use self::corked_stream::CorkedStream;

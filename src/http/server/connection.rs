@@ -45,6 +45,7 @@ use crate::service::clients::admission::{Client, ConnectionSlot};
 use crate::service::clients::request_stats::{ClientCounterKey, CountedRequest};
 use engine::clock;
 use engine::error::{Error, Result};
+use engine::listener::coalesce_wakeups;
 use engine::shutdown::Shutdown;
 
 /// Serves a connection until it ends. After `shutdown`, it ends once the current request completes.
@@ -75,7 +76,7 @@ pub(in crate::http) async fn serve<S: AsyncRead + AsyncWrite + Unpin>(
     // Connection errors are caused by the client or the network. Request errors have already been sent and counted.
     tokio::select! {
         biased;
-        ended = connection.as_mut() => {
+        ended = coalesce_wakeups(connection.as_mut()) => {
             if let Err(error) = ended {
                 tracing::debug!(%peer, %error, "connection");
             }

@@ -1,17 +1,42 @@
-//! The waker that a connection's task passes to HTTP/2.
+//! The waker that a connection's task passes to the HTTP libraries.
 //!
 //! Most responses are produced while that task is running, and each of them wakes the task. The runtime's waker would
 //! schedule the task again and wake a second thread, only to find nothing to do. With this waker, the task sees before
 //! it returns that it has to poll again.
 
+use std::future::poll_fn;
+use std::pin::Pin;
 use std::sync::atomic::{AtomicU8, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
-use std::task::{Wake, Waker};
+use std::task::{Context, Poll, Wake, Waker};
 
 /// The task is running.
 const RUNNING: u8 = 1;
 /// The task was woken since [`CoalescingWaker::clear_wakeups`].
 const WOKEN: u8 = 2;
+
+/// Number of consecutive polls after which [`coalesce_wakeups`] yields to other tasks.
+const POLLS_MAX: usize = 2;
+
+/// Runs a future, and polls it again immediately if it wakes itself. An HTTP/1 connection does that for every request
+/// with a body.
+pub async fn coalesce_wakeups<F: Future>(mut future: Pin<&mut F>) -> F::Output {
+    let coalescing = CoalescingWaker::new();
+    let waker = Waker::from(Arc::clone(&coalescing));
+    poll_fn(|cx| {
+        coalescing.begin_poll(cx.waker());
+        for _ in 0..POLLS_MAX {
+            let progress = future.as_mut().poll(&mut Context::from_waker(&waker));
+            if progress.is_ready() || coalescing.try_park() {
+                return progress;
+            }
+            coalescing.clear_wakeups();
+        }
+        coalescing.yield_now(cx.waker());
+        Poll::Pending
+    })
+    .await
+}
 
 /// A waker that does not reschedule its task while the task is running.
 pub(super) struct CoalescingWaker {
@@ -103,6 +128,25 @@ mod tests {
         own.begin_poll(&task);
         own.yield_now(&task);
         assert_eq!(times(), 2);
+    }
+
+    #[test]
+    fn self_waking_future_is_polled_again_but_cannot_starve_other_tasks() {
+        for (self_wakeups, expected_reschedules) in [(1, 0), (usize::MAX, 1)] {
+            let reschedules = Arc::new(WakeCounter::default());
+            let polls = AtomicUsize::new(0);
+            let future = std::pin::pin!(poll_fn(|cx| {
+                if polls.fetch_add(1, Ordering::Relaxed) < self_wakeups {
+                    cx.waker().wake_by_ref();
+                }
+                Poll::<()>::Pending
+            }));
+            let task = Waker::from(reschedules.clone());
+            let progress = std::pin::pin!(coalesce_wakeups(future)).poll(&mut Context::from_waker(&task));
+            assert!(progress.is_pending());
+            assert_eq!(polls.load(Ordering::Relaxed), POLLS_MAX);
+            assert_eq!(reschedules.0.load(Ordering::Relaxed), expected_reschedules);
+        }
     }
 
     /// With two threads, every counted event is seen by the task, which runs only when woken.
