@@ -132,10 +132,7 @@ impl Discovery {
     /// # Cancel safety
     /// If the future is dropped, the operation may still be executed; its result is discarded.
     pub async fn handle_operation(&self, operation: InstanceOperation) -> OperationResult {
-        let (to, asked, above) = self.route_operation(&operation);
-        if to == self.node_id() {
-            return self.execute(operation);
-        }
+        let Some((to, asked, above)) = self.route_operation(&operation) else { return self.execute(operation); };
         let Some(mut in_flight) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);
         };

@@ -305,10 +305,7 @@ impl Discovery {
         let _first = self.disconnect_clients.set(hang_up);
     }
 
-    /// ID of this node.
-    pub(super) fn node_id(&self) -> u64 {
-        self.node
-    }
+    
 
     /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
@@ -443,17 +440,15 @@ impl Discovery {
     }
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
-    /// node knows for the instance.
-    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Timestamp, Timestamp) {
+    /// node knows for the instance. `None` if this node is responsible.
+    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> Option<(u64, Timestamp, Timestamp)> {
         let shared = self.lock();
         let registry = &shared.registry;
         let to = shared.responsible_node(&operation.service);
-        let asked = registry.logical_times(self.now_ms()).records;
-        (
-            to,
-            asked,
-            registry.highest_timestamp(&operation.service, &operation.endpoint),
-        )
+        (to != self.node).then(|| {
+            let now = registry.logical_times(self.now_ms()).records;
+            (to, now, registry.highest_timestamp(&operation.service, &operation.endpoint))
+        })
     }
 
     /// The member that handles the HTTP writes of a service.
