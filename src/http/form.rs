@@ -274,7 +274,7 @@ fn decode_pair(pair: &[u8]) -> Result<(Cow<'_, str>, Cow<'_, str>), FormError> {
 /// Decodes `+` to a space and `%xx` to a byte. The result must be UTF-8.
 pub(super) fn decode(text: &[u8]) -> Result<Cow<'_, str>, FormError> {
     let Some(first) = memchr::memchr2(b'%', b'+', text) else {
-        return std::str::from_utf8(text)
+        return simdutf8::basic::from_utf8(text)
             .map(Cow::Borrowed)
             .map_err(|_| FormError::Encoding);
     };

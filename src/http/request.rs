@@ -125,7 +125,7 @@ impl Request {
             ProxyInfo::Forwarded(address) => address,
             ProxyInfo::Direct | ProxyInfo::Nat => self.peer.ip(),
         };
-        address.to_canonical().to_string()
+        domain::model::address::format_ip(address)
     }
 
     fn client_ip_from_headers(&self) -> Option<&str> {

@@ -233,14 +233,14 @@ impl Configs {
     /// Validates a publish request, and returns the key of its config.
     fn validated_key(&self, new: &PublishRequest<'_>) -> Result<ConfigKey> {
         let name = new.name;
-        name.check_characters()?;
-        if name.data_id.is_none() || name.group.is_none() {
-            return Err(name.key().err().unwrap_or(Error::missing_parameter("dataId")));
-        }
-        let content = new
-            .content
-            .as_deref()
-            .ok_or(Error::missing_parameter("content"))?;
+        let Some(content) = new.content.as_deref() else {
+            // As in Nacos, illegal characters and missing parts of the name are reported first.
+            name.check_characters()?;
+            if name.data_id.is_none() || name.group.is_none() {
+                name.key()?;
+            }
+            return Err(Error::missing_parameter("content"));
+        };
         let key = name.key()?;
         self.check_names(&key, new.gray)?;
         validate::content(content).map_err(to_request_error)?;

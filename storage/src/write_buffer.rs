@@ -247,17 +247,24 @@ impl WriteBuffer {
     fn all_visible_changes(&self, count: usize) -> impl Iterator<Item = RowChange> + use<> {
         let rows = self.read();
         let (keys, values) = (Bytes::copy_from_slice(&rows.keys), rows.values.clone());
-        let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
-        for row in rows.rows.iter().take(count).filter(|row| row.newer >= count) {
-            tables[usize::from(row.key(&keys)[0])].push(row.clone());
-        }
+        let mut visible = Vec::with_capacity(rows.newest.len());
+        visible.extend(rows.rows.iter().take(count).filter(|row| row.newer >= count).cloned());
         drop(rows);
-        // Sort each table separately, because that is very fast for tables that are written in key order.
-        for table in &mut tables {
-            table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
+        let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
+        for (index, row) in visible.iter().enumerate() {
+            let key = row.key(&keys);
+            tables[usize::from(key[0])].push((key, index));
         }
-        let change = move |row: Row| (keys.slice(row.ranges.key.clone()), row.value(&values));
-        tables.into_iter().flatten().map(change)
+        // Sort each table separately, because that is very fast for tables that are written in key order.
+        let mut order = Vec::with_capacity(visible.len());
+        for mut table in tables {
+            table.sort_by_key(|(key, _)| *key);
+            order.extend(table.iter().map(|(_, index)| *index));
+        }
+        order.into_iter().map(move |index| {
+            let row = &visible[index];
+            (keys.slice(row.ranges.key.clone()), row.value(&values))
+        })
     }
 
     /// A view of the rows that exist now.

@@ -3,12 +3,13 @@
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
-use std::hash::{BuildHasher as _, RandomState};
+use std::hash::BuildHasher as _;
 use std::net::IpAddr;
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
+use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
 use super::Clients;
@@ -21,6 +22,9 @@ const WINDOW_MINUTES: usize = 5;
 
 /// Number of shards, each with its own lock, to reduce contention.
 const SHARDS: usize = 16;
+
+/// The counters of some clients, by the hash of their identity.
+type Shard = HashMap<u64, ClientCounters, RandomSeedHashBuilder>;
 
 /// Maximum number of clients per shard. At the limit, the half with the lowest request cost is evicted.
 const CLIENTS_PER_SHARD_MAX: usize = 640;
@@ -108,8 +112,8 @@ pub struct ClusterBusiestClients {
 #[derive(Debug)]
 pub struct ClientRequestStats {
     started: Instant,
-    hasher: RandomState,
-    shards: [Mutex<HashMap<u64, ClientCounters>>; SHARDS],
+    hasher: RandomSeedHashBuilder,
+    shards: [Mutex<Shard>; SHARDS],
 }
 
 #[derive(Debug)]
@@ -237,7 +241,7 @@ impl ClientRequestStats {
     pub fn new(started: Instant) -> ClientRequestStats {
         ClientRequestStats {
             started,
-            hasher: RandomState::default(),
+            hasher: RandomSeedHashBuilder::default(),
             shards: Default::default(),
         }
     }
@@ -247,8 +251,8 @@ impl ClientRequestStats {
     }
 
     fn lock_shard(
-        part: &Mutex<HashMap<u64, ClientCounters>>,
-    ) -> MutexGuard<'_, HashMap<u64, ClientCounters>> {
+        part: &Mutex<Shard>,
+    ) -> MutexGuard<'_, Shard> {
         part.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -310,7 +314,7 @@ impl ClientRequestStats {
         }
     }
 
-    fn lock_shard_for_key(&self, key: u64) -> MutexGuard<'_, HashMap<u64, ClientCounters>> {
+    fn lock_shard_for_key(&self, key: u64) -> MutexGuard<'_, Shard> {
         ClientRequestStats::lock_shard(&self.shards[usize::try_from(key % SHARDS as u64).unwrap_or(0)])
     }
 
@@ -373,7 +377,7 @@ impl ClientRequestStats {
 }
 
 /// Evicts the half of the clients with the lowest cost.
-fn evict_half(rows: &mut HashMap<u64, ClientCounters>, minute: u64) {
+fn evict_half(rows: &mut Shard, minute: u64) {
     let mut sums: Vec<u64> = rows
         .values_mut()
         .map(|row| {

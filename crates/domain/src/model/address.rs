@@ -40,9 +40,23 @@ pub fn same_host(one: &str, other: &str) -> bool {
         && zones.is_none_or(|(one, other)| one == other)
 }
 
+/// Formats an IP address in its canonical form. For IPv4, this avoids `Display`, which takes 1,500 instructions.
+pub fn format_ip(ip: IpAddr) -> String {
+    let IpAddr::V4(ip) = ip.to_canonical() else {
+        return ip.to_string();
+    };
+    let mut text = String::with_capacity("255.255.255.255.".len());
+    for octet in ip.octets() {
+        text.push_str(itoa::Buffer::new().format(octet));
+        text.push('.');
+    }
+    text.pop();
+    text
+}
+
 /// The canonical form of an IP address; a host name is unchanged.
 pub fn canonical_host(host: &str) -> String {
-    parse_ip(host).map_or_else(|| host.to_owned(), |ip| ip.to_string())
+    parse_ip(host).map_or_else(|| host.to_owned(), format_ip)
 }
 
 /// Like [`same_host`], for two `host:port` strings.
@@ -72,6 +86,14 @@ pub fn split_host_port(text: &str) -> (&str, Option<u16>) {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn format_ip_matches_the_standard_library() {
+        for text in ["0.9.10.99", "100.255.255.0", "::ffff:10.0.0.1", "2001:db8:0::1"] {
+            let ip: IpAddr = text.parse().unwrap();
+            assert_eq!(format_ip(ip), ip.to_canonical().to_string());
+        }
+    }
 
     #[test]
     fn address_notations_compare_equal() {

@@ -181,12 +181,12 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
     }
     Record {
         at_ms: change.at_ms,
-        user: change.user.to_string(),
-        address: change.ip.to_string(),
+        user: change.user.as_ref().to_owned(),
+        address: change.ip.as_ref().to_owned(),
         action: action.name().to_owned(),
         target,
         reason: if has_all {
-            change.message.to_string()
+            change.message.as_ref().to_owned()
         } else {
             String::new()
         },

@@ -657,7 +657,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         None => PublishPrecondition::None,
         Some(md5) => PublishPrecondition::Md5(md5_from_wire(&md5)?),
     };
-    if std::str::from_utf8(&put.content).is_err() {
+    if simdutf8::basic::from_utf8(&put.content).is_err() {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
     if put.earlier.len() > IMPORTED_HISTORY_MAX {
