@@ -32,7 +32,7 @@ pub mod server;
 /// does, and needs the feature `cli`.
 pub mod settings {
     #[cfg(feature = "cli")]
-    pub use cli::invocation::{Action, Invocation, ArgumentsError as Refusal, from_process, read};
+    pub use cli::invocation::{Action, ArgumentsError as Refusal, Invocation, from_process, read};
     pub use engine::settings::{
         Access, Backups, CONTENT_BYTES_MAX, Cluster, Company, Config, Consistency, Dns, GRPC_PORT_OFFSET,
         Guarded, HealthChecks, LogFormat, Mistake, Mistakes, Naming, Network, Operation, SETTINGS, Secret,

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
-    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase, Member, Message, NodeId,
-    Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
-    SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DataLossRepaired,
+    DiskSpaceLevel, Entry, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, LogBase,
+    Member, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender,
+    SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
 
 use crate::input::FuzzInput;
@@ -208,7 +208,11 @@ fn arbitrary_snapshot_reply(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
 
 fn arbitrary_vote_request(input: &mut FuzzInput<'_>, near: &ReceiverState, term: u64) -> VoteRequest {
     VoteRequest {
-        term: Term(if input.chance_one_in(16) { input.read_number() } else { term }),
+        term: Term(if input.chance_one_in(16) {
+            input.read_number()
+        } else {
+            term
+        }),
         last: arbitrary_entry_id(input, near),
         transfer: input.chance_one_in(4),
     }
@@ -356,12 +360,20 @@ fn arbitrary_snapshot_chunk(input: &mut FuzzInput<'_>, near: &ReceiverState) -> 
         last,
         checksum,
         configuration,
-        size_bytes: if input.chance_one_in(32) { input.read_number() } else { size },
+        size_bytes: if input.chance_one_in(32) {
+            input.read_number()
+        } else {
+            size
+        },
         file_checksum: 1,
     };
     SnapshotChunk {
         meta,
-        offset: if input.chance_one_in(32) { input.read_number() } else { offset },
+        offset: if input.chance_one_in(32) {
+            input.read_number()
+        } else {
+            offset
+        },
         checksum: if input.chance_one_in(32) {
             input.read_u32()
         } else {

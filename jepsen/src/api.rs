@@ -363,7 +363,10 @@ mod tests {
 
     #[test]
     fn write_responses_are_classified_as_success_failure_or_unknown() {
-        assert_eq!(classify_write_response(http_reply(200, "true")), Outcome::Done(()));
+        assert_eq!(
+            classify_write_response(http_reply(200, "true")),
+            Outcome::Done(())
+        );
         assert!(matches!(
             classify_write_response(http_reply(200, "<html>")),
             Outcome::Unknown(_)

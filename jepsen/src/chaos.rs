@@ -387,7 +387,12 @@ async fn retry_until_success(
     }
 }
 
-fn write_artifacts(output: &Path, plan: &ChaosPlan, history: &History, report: &Report) -> anyhow::Result<()> {
+fn write_artifacts(
+    output: &Path,
+    plan: &ChaosPlan,
+    history: &History,
+    report: &Report,
+) -> anyhow::Result<()> {
     let (operations, faults) = (history.operations(), history.faults());
     let create = |name: &str| {
         File::create(output.join(name))

@@ -187,10 +187,22 @@ mod tests {
 
     #[test]
     fn convergence_requires_same_leader_and_fully_applied_log() {
-        assert!(is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 5, 5)]));
-        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(2), 5, 5)]));
-        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 4, 4)]));
-        assert!(!is_converged(&[raft_status(Some(1), 5, 5), raft_status(Some(1), 5, 4)]));
+        assert!(is_converged(&[
+            raft_status(Some(1), 5, 5),
+            raft_status(Some(1), 5, 5)
+        ]));
+        assert!(!is_converged(&[
+            raft_status(Some(1), 5, 5),
+            raft_status(Some(2), 5, 5)
+        ]));
+        assert!(!is_converged(&[
+            raft_status(Some(1), 5, 5),
+            raft_status(Some(1), 4, 4)
+        ]));
+        assert!(!is_converged(&[
+            raft_status(Some(1), 5, 5),
+            raft_status(Some(1), 5, 4)
+        ]));
         assert!(!is_converged(&[raft_status(None, 5, 5), raft_status(None, 5, 5)]));
         assert!(!is_converged(&[raft_status(Some(1), 5, 5), None]));
     }

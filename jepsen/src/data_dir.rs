@@ -20,7 +20,7 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
-use case::{FaultCase, Fault};
+use case::{Fault, FaultCase};
 use runner::CaseRunner;
 use sample::{SampleDataDirs, SampleKind};
 

@@ -97,7 +97,9 @@ impl DataDirImage {
         };
         let files = self.files.iter();
         files
-            .filter(|(path, content)| (is_sst_file(path) || is_wal_file(path)) && !is_kept(path, &content.used))
+            .filter(|(path, content)| {
+                (is_sst_file(path) || is_wal_file(path)) && !is_kept(path, &content.used)
+            })
             .map(|(path, _)| path.clone())
             .collect()
     }
@@ -204,7 +206,9 @@ pub(crate) mod tests {
     fn image_replaces_directory_and_round_trips() {
         let scratch = loadtest::process::ScratchDir::new(None, "jepsen-image").expect("scratch");
         let dir = scratch.path().join("db");
-        build_image(&[("aside/1-old", b"old")]).write(&dir).expect("written");
+        build_image(&[("aside/1-old", b"old")])
+            .write(&dir)
+            .expect("written");
         assert_eq!(quarantined_names(&dir).expect("listed"), ["1-old"]);
         let journal = [&b"entries"[..], &[0; 10_000]].concat();
         let wanted = build_image(&[("wal/0.jnl", &journal), ("LOCK", b"")]);
@@ -226,7 +230,7 @@ pub(crate) mod tests {
     }
 
     #[test]
-    fn truncated_wal_file_is_lost_unless_tail_is_quarantined() {
+    fn truncated_wal_file_counts_as_data_loss_unless_tail_is_quarantined() {
         let before = build_image(&[("wal/0.jnl", b"one\0\0two\0\0")]);
         let lost = |files: &[(&str, &[u8])]| before.lost_files(&build_image(files)).len();
         assert_eq!(lost(&[("wal/0.jnl", b"one\0\0two\0three")]), 0);

@@ -8,7 +8,6 @@ mod commands;
 mod condition;
 mod dns;
 mod http;
-mod write_tracker;
 mod probes;
 mod repair;
 mod revocation;
@@ -17,6 +16,7 @@ mod scheduled_jobs;
 mod sdks;
 mod session;
 mod testbed;
+mod write_tracker;
 
 use std::path::{Path, PathBuf};
 
@@ -28,8 +28,8 @@ use tokio::time::Instant;
 
 pub use self::condition::DegradedCondition;
 use self::testbed::InitialData;
-use crate::chaos::seed_from_clock;
 use crate::chaos::network::PartitionMethod;
+use crate::chaos::seed_from_clock;
 use crate::sdk::SDKS;
 use crate::verdict::{Report, log_progress};
 

@@ -70,7 +70,8 @@ impl Disk {
     /// real power failure.
     pub fn cut_power(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
-        shut_down_file_system(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
+        shut_down_file_system(&root)
+            .with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
 
     /// Unmounts the disk and mounts it again, with the data that survived the cut. No process may use it.

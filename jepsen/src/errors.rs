@@ -98,7 +98,9 @@ async fn run_case(case: &str, ground: &CaseEnvironment<'_>) -> anyhow::Result<Ca
         "folder-of-another-node" => check_data_dir_of_other_node(ground).await,
         "folder-of-r-nacos" => check_r_nacos_data_dir(ground).await,
         "damaged-log" => corruption::corrupt_log(ground).await,
-        "wrong-token" => check_cluster_token_mismatch(ground, Some("another-secret-of-the-same-length")).await,
+        "wrong-token" => {
+            check_cluster_token_mismatch(ground, Some("another-secret-of-the-same-length")).await
+        }
         "missing-token" => check_cluster_token_mismatch(ground, None).await,
         "join-address-unreachable" => check_join_address_unreachable(ground).await,
         "contradicting-settings" => check_conflicting_settings(ground).await,

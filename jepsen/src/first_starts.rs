@@ -71,7 +71,10 @@ pub async fn run(
     );
     report.add_measurement("time from startup to the first acknowledged write", &first_writes);
     report.add_measurement("time from SIGTERM to exit", &ends);
-    report.add_measurement("lowest load average at server startup", format!("{lowest_load:.1}"));
+    report.add_measurement(
+        "lowest load average at server startup",
+        format!("{lowest_load:.1}"),
+    );
     report.mark_inconclusive_unless(right > 0, || "no start succeeded".to_owned());
     Ok(report)
 }
@@ -82,7 +85,9 @@ async fn check_first_start(node: &mut Node) -> anyhow::Result<(Duration, Duratio
     let taken = node.wait_until_writable(START_TIMEOUT).await?;
     let mut client = node.client(REQUEST_TIMEOUT);
     for number in 0..WRITES {
-        let published = client.publish(&format!("first.{number}"), &config_content(number)).await;
+        let published = client
+            .publish(&format!("first.{number}"), &config_content(number))
+            .await;
         anyhow::ensure!(published.is_success(), "publish {number}: {published:?}");
     }
     read_back(&mut client, "immediately after the write").await?;

@@ -34,7 +34,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     }
     trace_writes(server, scratch, &mut report)
         .await
-        .context("failed to trace single writes")?;
+        .context("failed to trace sequential writes")?;
     for nodes in [1, 3] {
         count_writes_per_fsync(server, scratch, nodes, &mut report)
             .await

@@ -273,7 +273,10 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
         // Include the trailing colon, so that an address ending in `.1` does not match one ending in `.10`.
         let who = format!("{}:", attack_source_address(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
-        let first = lines.first().copied().unwrap_or("the server log does not mention this attacker");
+        let first = lines
+            .first()
+            .copied()
+            .unwrap_or("the server log does not mention this attacker");
         report.add_measurement(
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),

@@ -116,7 +116,12 @@ pub struct BugDetectionPlan {
 }
 
 /// Enables each injected bug in turn, and checks that its scenario detects it.
-pub async fn run(server: &Path, scratch: &ScratchDir, output: &Path, plan: &BugDetectionPlan) -> anyhow::Result<Report> {
+pub async fn run(
+    server: &Path,
+    scratch: &ScratchDir,
+    output: &Path,
+    plan: &BugDetectionPlan,
+) -> anyhow::Result<Report> {
     let mut report = Report::new("seeded");
     report.add_measurement("first seed", plan.first_seed);
     require_bug_injection_build(server, scratch).await?;
@@ -154,7 +159,10 @@ async fn detect_bug(
         match found.verdict() {
             Verdict::Violated => {
                 let first = found.violations().first().cloned().unwrap_or_default();
-                report.add_measurement(bug.name, format!("bug detected in run {run}, seed {seed}: {first}"));
+                report.add_measurement(
+                    bug.name,
+                    format!("bug detected in run {run}, seed {seed}: {first}"),
+                );
                 return Ok(());
             }
             Verdict::Void if found.measurement("disks").starts_with("none") => {

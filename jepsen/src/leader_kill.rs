@@ -102,8 +102,14 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: LeaderKillPlan) -> a
         report.add_violation(format!("after the last kill: {error:#}"));
     }
     report.add_measurement("leaders killed", failovers.count());
-    report.add_measurement("time from a leader kill to the first acknowledged write", &failovers);
-    report.add_measurement("failover time, excluding failovers with a disk stall", &on_a_sound_disk);
+    report.add_measurement(
+        "time from a leader kill to the first acknowledged write",
+        &failovers,
+    );
+    report.add_measurement(
+        "failover time, excluding failovers with a disk stall",
+        &on_a_sound_disk,
+    );
     report.add_measurement(
         "disk sync latency, measured alongside the servers",
         probe.fsync_durations(),
@@ -143,7 +149,12 @@ fn log_kill(kill: usize, of: usize, node: usize, taken: Duration, stall: Duratio
     ));
 }
 
-fn check_failover_time(on_a_sound_disk: &DurationSamples, limit: Duration, kills: usize, report: &mut Report) {
+fn check_failover_time(
+    on_a_sound_disk: &DurationSamples,
+    limit: Duration,
+    kills: usize,
+    report: &mut Report,
+) {
     if on_a_sound_disk.percentile(99) > limit {
         report.add_violation(format!("p99 failover time exceeds {} ms", limit.as_millis()));
     }

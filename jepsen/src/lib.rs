@@ -11,41 +11,41 @@
 //! directory). Each scenario is a module that uses them.
 
 pub mod api;
+pub mod auth_rollout;
 pub mod chaos;
 pub mod cluster;
 pub mod data_dir;
+pub mod data_dir_image;
 pub mod degraded;
 pub mod disk;
 pub mod disk_probe;
 pub mod errors;
 pub mod first_starts;
+pub mod fsync_trace;
 pub mod hostile;
-pub mod data_dir_image;
+pub mod injected_bugs;
 pub mod kill_all;
 pub mod leader_kill;
 pub mod ledger;
 pub mod load;
-pub mod auth_rollout;
 pub mod naming;
 pub mod node;
 pub mod old_version_crash;
 pub mod pause_leader;
 pub mod power_cut;
-pub mod year_simulation;
 pub mod restored_data_dir;
 pub mod scale;
 pub mod scheduled_release;
 pub mod sdk;
-pub mod injected_bugs;
 pub mod small_volume;
 pub mod stale_data_dirs;
 pub mod state_consistency;
 pub mod strace;
 pub mod subscribers;
-pub mod fsync_trace;
 pub mod three_node_example;
 pub mod upgrade;
 pub mod verdict;
+pub mod year_simulation;
 
 #[cfg(test)]
 use watchdog as _;

@@ -13,9 +13,9 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, auth_rollout, naming,
-    old_version_crash, pause_leader, power_cut, year_simulation, restored_data_dir, scale, scheduled_release,
-    injected_bugs, small_volume, stale_data_dirs, fsync_trace, three_node_example, upgrade,
+    auth_rollout, chaos, data_dir, degraded, errors, first_starts, fsync_trace, hostile, injected_bugs,
+    kill_all, leader_kill, naming, old_version_crash, pause_leader, power_cut, restored_data_dir, scale,
+    scheduled_release, small_volume, stale_data_dirs, three_node_example, upgrade, year_simulation,
 };
 
 /// Black-box fault-injection tests against real server processes.

@@ -83,7 +83,12 @@ pub struct NamingTestPlan {
 pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
-pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &NamingTestPlan) -> anyhow::Result<Report> {
+pub async fn run(
+    server: &Path,
+    directory: &Path,
+    output: &Path,
+    plan: &NamingTestPlan,
+) -> anyhow::Result<Report> {
     let mut report = Report::new("naming");
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
@@ -172,7 +177,9 @@ async fn check_convergence(
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = node_clients(world);
     match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
-        Ok(taken) => report.add_measurement("time from healing until all nodes respond", format_millis(taken)),
+        Ok(taken) => {
+            report.add_measurement("time from healing until all nodes respond", format_millis(taken))
+        }
         Err(error) => {
             report.add_violation(format!("after healing: {error:#}"));
             return;
@@ -180,7 +187,10 @@ async fn check_convergence(
     }
     let timeout = CONVERGENCE_TIMEOUT * plan.timeout_multiplier;
     match wait_for_equal_lists(world, &mut readers, timeout).await {
-        Ok(taken) => report.add_measurement("time until all nodes list the same instances", format_millis(taken)),
+        Ok(taken) => report.add_measurement(
+            "time until all nodes list the same instances",
+            format_millis(taken),
+        ),
         Err(differ) => report.add_violation(format!(
             "nodes have not converged {} s after healing: {differ}",
             timeout.as_secs()
@@ -192,7 +202,10 @@ async fn check_convergence(
     }
     let settled = world.settled.load(Ordering::Relaxed);
     report.mark_inconclusive_unless(settled == CLIENTS, || {
-        format!("{} clients did not complete their final registration or deregistration", CLIENTS - settled)
+        format!(
+            "{} clients did not complete their final registration or deregistration",
+            CLIENTS - settled
+        )
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
@@ -394,7 +407,13 @@ fn check_final_timestamps(world: &SharedClientState, report: &mut Report) {
 }
 
 /// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
-fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &NamingTestPlan, report: &mut Report) {
+fn evaluate_run(
+    record: &RunRecord,
+    nemesis: &Nemesis,
+    history: &History,
+    plan: &NamingTestPlan,
+    report: &mut Report,
+) {
     let Findings {
         violations,
         presence_checks,

@@ -96,7 +96,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -
         written.iter().map(|written| written.times.start()).sum::<u32>(),
     );
     report.mark_inconclusive_unless(tables >= plan.tables, || {
-        format!("only {tables} of the required {} SST files were created", plan.tables)
+        format!(
+            "only {tables} of the required {} SST files were created",
+            plan.tables
+        )
     });
     report.mark_inconclusive_unless(ledger.count_with_outcome(WriteOutcome::Done) > 0, || {
         "no small write was acknowledged".to_owned()
@@ -152,7 +155,11 @@ fn key(config: u32) -> String {
 }
 
 /// Writes the configs of one client round-robin, until a write fails.
-async fn write_until_failure(address: SocketAddr, writer: u32, contents: Arc<ContentGenerator>) -> Vec<WriteCount> {
+async fn write_until_failure(
+    address: SocketAddr,
+    writer: u32,
+    contents: Arc<ContentGenerator>,
+) -> Vec<WriteCount> {
     let mut client = Client::new(address, START_TIMEOUT);
     let configs = writer * CONFIGS_PER_WRITER..(writer + 1) * CONFIGS_PER_WRITER;
     let mut all: Vec<WriteCount> = configs

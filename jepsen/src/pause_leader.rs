@@ -75,13 +75,21 @@ pub async fn run(
         "queued writes acknowledged after the leader resumed",
         tally.acknowledged_late,
     );
-    report.add_measurement("writes to the paused leader that were not acknowledged", tally.refused_late);
-    report.add_measurement("linearizable reads served after the leader resumed", tally.fresh_reads);
+    report.add_measurement(
+        "writes to the paused leader that were not acknowledged",
+        tally.refused_late,
+    );
+    report.add_measurement(
+        "linearizable reads served after the leader resumed",
+        tally.fresh_reads,
+    );
     report.mark_inconclusive_unless(tally.new_leaders == rounds, || {
         "in at least one round, no new leader accepted a write during the pause".to_owned()
     });
     let answered = tally.acknowledged_late + tally.refused_late;
-    report.mark_inconclusive_unless(answered > 0, || "no write sent to the paused leader received a response".to_owned());
+    report.mark_inconclusive_unless(answered > 0, || {
+        "no write sent to the paused leader received a response".to_owned()
+    });
     Ok(report)
 }
 

@@ -147,7 +147,10 @@ fn config_content(round: usize, number: usize) -> String {
 async fn fill_volume(client: &mut Client, round: usize) -> anyhow::Result<usize> {
     let mut number = 0;
     loop {
-        match client.publish(&data_id(number), &config_content(round, number)).await {
+        match client
+            .publish(&data_id(number), &config_content(round, number))
+            .await
+        {
             Outcome::Done(()) => number += 1,
             Outcome::Refused(reason) if reason.contains("disk") => return Ok(number),
             other => anyhow::bail!("round {round}, write {number}: {other:?}"),

@@ -192,7 +192,11 @@ async fn run_duplicate_node(
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch
-        .stop_and_check(&mut cluster.nodes[2], "a duplicate node with a copied data directory", report)
+        .stop_and_check(
+            &mut cluster.nodes[2],
+            "a duplicate node with a copied data directory",
+            report,
+        )
         .await;
     copy.kill()?;
     log_progress("ran a copy of a data directory alongside the original");

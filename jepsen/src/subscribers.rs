@@ -50,7 +50,9 @@ impl SubscriberState {
         self.lists.fetch_add(1, Relaxed);
         if hosts == 0 && self.all_registered.load(Relaxed) {
             let mut wrong = self.errors.lock().unwrap_or_else(PoisonError::into_inner);
-            wrong.push(format!("client {client} received an empty instance list via {from}"));
+            wrong.push(format!(
+                "client {client} received an empty instance list via {from}"
+            ));
         }
     }
 }
@@ -107,7 +109,10 @@ impl Subscribers {
         }
         let wrong = std::mem::take(&mut *self.shared.errors.lock().unwrap_or_else(PoisonError::into_inner));
         wrong.into_iter().for_each(|what| report.add_violation(what));
-        report.add_measurement("instance lists received by gRPC clients", self.shared.lists.load(Relaxed));
+        report.add_measurement(
+            "instance lists received by gRPC clients",
+            self.shared.lists.load(Relaxed),
+        );
         report.add_measurement("gRPC client reconnects", self.shared.reconnected.load(Relaxed));
     }
 }

@@ -104,9 +104,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &UpgradePlan) -> any
         report.add_violation(format!("at the end: {error:#}"));
     }
     report.add_measurement("time to replace a node's binary", &replacements);
-    report.mark_inconclusive_unless(ledger.count_with_outcome(WriteOutcome::Done) >= replacements.count(), || {
-        "fewer than one write per node replacement was acknowledged".to_owned()
-    });
+    report.mark_inconclusive_unless(
+        ledger.count_with_outcome(WriteOutcome::Done) >= replacements.count(),
+        || "fewer than one write per node replacement was acknowledged".to_owned(),
+    );
     ledger.verify_on_nodes(&addresses, &mut report).await;
     Ok(report)
 }
@@ -230,7 +231,10 @@ impl RetryingClients {
             .into_iter()
             .for_each(|what| report.add_violation(what));
         report.add_measurement("write and read latency, including retries", &notes.latencies);
-        report.add_measurement("time from a config change until listeners are notified", &notes.notification_delays);
+        report.add_measurement(
+            "time from a config change until listeners are notified",
+            &notes.notification_delays,
+        );
         report.mark_inconclusive_unless(last > 0, || "no config change was acknowledged".to_owned());
         report.mark_inconclusive_unless(notes.notification_delays.count() > 0, || {
             "no listener was notified of a change".to_owned()

@@ -25,7 +25,7 @@ use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::data_dir_image::{ignore_not_found, list_recursively};
 use crate::node::{Node, POLL_INTERVAL, last_log_lines};
 use crate::verdict::{Report, log_progress};
-use budget::{ResourceBudget, UsageSeries, MIB};
+use budget::{MIB, ResourceBudget, UsageSeries};
 
 const WRITES_PER_DAY: u32 = 200;
 const DAILY_CONFIGS: u32 = 1_000;
@@ -89,7 +89,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan)
     for day in 1..=plan.days {
         if let Err(error) = year.simulate_day(day, plan).await {
             let output = fs::read_to_string(year.node.spec.directory.join("output.log"))?;
-            report.add_violation(format!("day {day}: {error:#}; node output:\n{}", last_log_lines(&output)));
+            report.add_violation(format!(
+                "day {day}: {error:#}; node output:\n{}",
+                last_log_lines(&output)
+            ));
             break;
         }
     }
@@ -105,7 +108,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &YearSimulationPlan)
     }
     report.add_measurement("days", year.day);
     for (name, gauge) in [("data directory", &year.disk), ("startup memory", &year.memory)] {
-        report.add_measurement(&format!("{name}, peak relative to its limit"), gauge.describe_worst());
+        report.add_measurement(
+            &format!("{name}, peak relative to its limit"),
+            gauge.describe_worst(),
+        );
         for excess in gauge.violations() {
             report.add_violation(format!("the {name} is too large {excess}"));
         }

@@ -80,8 +80,11 @@ async fn measure(count: u32) -> anyhow::Result<()> {
     );
     let (port, process) = (Arc::new(port), [std::process::id()]);
 
-    let (empty_bytes, checks, mut clients) =
-        (procfs::anonymous_rss_bytes(&process)?, Arc::default(), JoinSet::new());
+    let (empty_bytes, checks, mut clients) = (
+        procfs::anonymous_rss_bytes(&process)?,
+        Arc::default(),
+        JoinSet::new(),
+    );
     let started = Instant::now();
     for number in 0..count {
         let (ours, theirs) = tokio::io::duplex(PIPE_BYTES);

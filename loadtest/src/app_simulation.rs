@@ -227,7 +227,8 @@ impl SimulationResults {
     /// Returns true if nothing was rejected, no list was incomplete, and all instance lists converged in each phase.
     #[must_use]
     pub fn is_ok(&self) -> bool {
-        let is_ok = |phase: &PhaseResults| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
+        let is_ok =
+            |phase: &PhaseResults| phase.refusals + phase.short_lists == 0 && phase.right_after_s.is_some();
         self.phases.iter().all(is_ok)
     }
 }

@@ -88,7 +88,9 @@ pub async fn run(case: CapacityCase, plan: &CapacityPlan) -> anyhow::Result<Capa
     wait_for_grpc_ports(&[plan.address]).await?;
     let (before, started) = (plan.server_usage()?, tokio::time::Instant::now());
     let mut figures = match case {
-        CapacityCase::Listeners | CapacityCase::Subscriptions => memory_per_item::measure_watch_memory(plan, case).await?,
+        CapacityCase::Listeners | CapacityCase::Subscriptions => {
+            memory_per_item::measure_watch_memory(plan, case).await?
+        }
         CapacityCase::Instances => memory_per_item::measure_instance_memory(plan).await?,
         CapacityCase::Wide => large_payloads::measure_large_list(plan).await?,
         CapacityCase::Config => large_payloads::measure_large_config(plan).await?,

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::capacity::{self, CapacityPlan, CapacityCase};
+use loadtest::capacity::{self, CapacityCase, CapacityPlan};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 

@@ -11,12 +11,12 @@ use anyhow::Context as _;
 use serde::Serialize;
 
 use crate::cpu_quota::CpuQuota;
+use crate::delay_proxy::DelayProxy;
 use crate::metrics::{metric_sum, metrics_text};
 use crate::peers::wait_until_serving;
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::procfs;
-use crate::delay_proxy::DelayProxy;
 use crate::run::{LoadPlan, VerificationLevel, Workload, run};
 
 /// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.

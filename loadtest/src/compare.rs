@@ -13,7 +13,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::peers::{ServerSpec, RunningServer};
+use crate::peers::{RunningServer, ServerSpec};
 use crate::process::ScratchDir;
 use crate::results::RunResults;
 use crate::run::{LoadPlan, Workload, run};

@@ -83,7 +83,9 @@ pub(super) async fn run_growth(arguments: GrowthArguments) -> anyhow::Result<()>
         arguments.step,
         failures.join("\n")
     );
-    Ok(print_line("PASSED: no cost grows with the number of configs")?)
+    Ok(print_line(
+        "PASSED: the CPU time of requests does not grow with the number of configs",
+    )?)
 }
 
 /// Fills a node, then restores its backup. Returns a description of each cost that exceeds its limit.

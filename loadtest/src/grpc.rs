@@ -253,8 +253,12 @@ impl SdkClient {
         let response = sdk.send_request(&ServerCheckRequest::default()).await?;
         let check: ServerCheckResponse<'_> = parse_success(&response)?;
         sdk.connection_id = check.connection_id.into_owned();
-        sdk.send_connection_setup(request_uri(address, "/BiRequestStream/requestBiStream"), own_ip, on_push)
-            .await?;
+        sdk.send_connection_setup(
+            request_uri(address, "/BiRequestStream/requestBiStream"),
+            own_ip,
+            on_push,
+        )
+        .await?;
         sdk.wait_until_registered().await?;
         Ok(sdk)
     }

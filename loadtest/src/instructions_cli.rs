@@ -53,7 +53,10 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
         let base = count_instructions(&arguments, server, 0).await?;
         let all = count_instructions(&arguments, server, arguments.rounds).await?;
         let each = all.saturating_sub(base) / publishes;
-        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to count instructions per publish");
+        anyhow::ensure!(
+            each > 0,
+            "VOID: {publishes} publishes are too few to count instructions per publish"
+        );
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
         highest = highest.max(percent);
         print_line(&format!(

@@ -26,16 +26,18 @@
 //!   ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
 //! - [`report`]: measures and writes the published benchmarks.
 
+pub mod app_simulation;
 mod baseline_grpc;
 mod baseline_push;
 pub mod baseline_server;
 pub mod capacity;
 pub mod cluster;
-pub mod app_simulation;
 pub mod compare;
 pub mod content;
 pub mod cpu_quota;
+pub mod delay_proxy;
 pub mod dns;
+pub mod doc_commands;
 pub mod fanout;
 pub mod follow;
 pub mod footprint;
@@ -46,7 +48,6 @@ pub mod http;
 pub mod idle_connections;
 pub mod login_storm;
 pub mod logins;
-pub mod doc_commands;
 pub mod mcp_polling;
 pub mod metrics;
 pub mod naming;
@@ -54,7 +55,6 @@ pub mod peers;
 pub mod ports;
 pub mod process;
 pub mod procfs;
-pub mod delay_proxy;
 pub mod report;
 pub mod results;
 pub mod run;

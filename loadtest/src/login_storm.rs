@@ -97,7 +97,11 @@ pub async fn run_login_storms(plan: &LoginStormPlan) -> anyhow::Result<Vec<Login
     raise_open_file_limit(2 * plan.clients as u64 + EXTRA_FILE_DESCRIPTORS)?;
     let admin = login(plan.address, "nacos", &plan.password).await?;
     publish(plan.address, &admin).await?;
-    let mut found: Vec<_> = plan.accounts.iter().map(|_| (latency_histogram(), Vec::new())).collect();
+    let mut found: Vec<_> = plan
+        .accounts
+        .iter()
+        .map(|_| (latency_histogram(), Vec::new()))
+        .collect();
     let rounds = plan.accounts.iter().map(|kind| kind.logins.len()).max();
     for round in 0..rounds.unwrap_or(0) {
         for (kind, (reads, times)) in plan.accounts.iter().zip(&mut found) {
@@ -128,7 +132,10 @@ pub async fn run_login_storms(plan: &LoginStormPlan) -> anyhow::Result<Vec<Login
 }
 
 /// All applications start at the same moment. Returns the time until the last one has its config.
-async fn start_all_applications(plan: &LoginStormPlan, account: &(String, String)) -> anyhow::Result<Duration> {
+async fn start_all_applications(
+    plan: &LoginStormPlan,
+    account: &(String, String),
+) -> anyhow::Result<Duration> {
     let begun = Instant::now();
     let mut starting = JoinSet::new();
     for _ in 0..plan.clients {
@@ -187,7 +194,10 @@ async fn read_at_constant_rate(
         let (request, is_over) = (request.clone(), Arc::clone(&is_over));
         lines.spawn(async move {
             let mut connection = Connection::open(address).await?;
-            let (mut times, mut number) = (latency_histogram(), f64::from(line) / f64::from(READER_CONNECTIONS));
+            let (mut times, mut number) = (
+                latency_histogram(),
+                f64::from(line) / f64::from(READER_CONNECTIONS),
+            );
             while !is_over.load(Ordering::Relaxed) {
                 let due = begin + Duration::from_secs_f64(number / READS_PER_SECOND);
                 sleep_until(due).await;

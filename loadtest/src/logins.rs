@@ -381,7 +381,11 @@ where
     Ok((done, times))
 }
 
-async fn measure_login_flood(plan: &AuthBenchmarkPlan, admin: &str, names: usize) -> anyhow::Result<LoginFloodResult> {
+async fn measure_login_flood(
+    plan: &AuthBenchmarkPlan,
+    admin: &str,
+    names: usize,
+) -> anyhow::Result<LoginFloodResult> {
     let request = read_request(admin);
     let reads = call_at_constant_rate(plan.with_auth.address, READS_PER_SECOND, move |_| request.clone());
     let wrong = move |number: u64| {

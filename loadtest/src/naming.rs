@@ -12,8 +12,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::http::{encode_form, write_form, write_request};
 
-pub mod fanout;
 pub mod bulk_registration;
+pub mod fanout;
 pub mod heartbeats;
 pub mod propagation;
 pub mod rolling_restart;
@@ -240,7 +240,10 @@ mod tests {
     #[test]
     fn instance_address_round_trips() {
         for instance in [0, 1, 255, 256, 70_000, INSTANCES_MAX - 1] {
-            assert_eq!(instance_id_from_ip(&instance_ip(instance).to_string()), Some(instance));
+            assert_eq!(
+                instance_id_from_ip(&instance_ip(instance).to_string()),
+                Some(instance)
+            );
         }
         assert_eq!(instance_id_from_ip("192.168.0.1"), None);
         assert_eq!(instance_id_from_ip("here"), None);

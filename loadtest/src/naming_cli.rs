@@ -11,7 +11,9 @@ use loadtest::fanout::FanoutPlan;
 use loadtest::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol};
 use loadtest::naming::propagation::PropagationPlan;
 use loadtest::naming::rolling_restart::RollingRestartPlan;
-use loadtest::naming::{fanout, bulk_registration as filling, propagation as spreading, rolling_restart as storming};
+use loadtest::naming::{
+    bulk_registration as filling, fanout, propagation as spreading, rolling_restart as storming,
+};
 use loadtest::peers::RunningServer;
 use loadtest::process::ScratchDir;
 use loadtest::run::VerificationLevel;

@@ -277,7 +277,9 @@ mod tests {
     #[test]
     fn output_excludes_earlier_starts() {
         let scratch = ScratchDir::new(None, "loadtest-process").expect("scratch");
-        let mut first = shell_program(&scratch, "echo $GREETING; exit 3").start().expect("starts");
+        let mut first = shell_program(&scratch, "echo $GREETING; exit 3")
+            .start()
+            .expect("starts");
         let status = first
             .wait_with_timeout(Duration::from_secs(10))
             .expect("waits")

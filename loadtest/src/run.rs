@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep, sleep_until, timeout};
 use crate::content::{ContentGenerator, SeededRng};
 use crate::grpc::{self, CallError};
 use crate::grpc_workload::{ExpectedResponse, GrpcConnection};
-use crate::http::{Connection, ExchangeError, encode_form, append_form_field, write_form, write_request};
+use crate::http::{Connection, ExchangeError, append_form_field, encode_form, write_form, write_request};
 use crate::metrics::fetch_metric;
 use crate::naming::workload::{self as naming, NamingClientState};
 use crate::procfs;

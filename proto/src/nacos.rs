@@ -43,8 +43,8 @@ pub mod wire {
 
 pub use message::{Message, Response, Text, TextMap};
 pub use payload::{
-    HEADERS_MAX, Payload, PayloadError, ReadError, encode_payload, frame, frame_head_and_tail,
-    frame_parts_with_shared_json, frame_with_rendered_field, frame_with_type_name, read, request_frame,
+    HEADERS_MAX, Payload, PayloadError, ReadError, encode_chunks_with_shared_json, encode_payload, frame,
+    frame_head_and_tail, frame_with_rendered_field, frame_with_type_name, read, request_frame,
     request_payload,
 };
 pub use value::{Json, LIST_ITEMS_MAX, MAP_ENTRIES_MAX};

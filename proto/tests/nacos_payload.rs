@@ -115,7 +115,7 @@ fn prerendered_field_is_inserted_verbatim() {
             nacos::frame_with_rendered_field(&bare, "serviceInfo", &json),
             whole
         );
-        let pieces = nacos::frame_parts_with_shared_json(&bare, "serviceInfo", json.clone());
+        let pieces = nacos::encode_chunks_with_shared_json(&bare, "serviceInfo", json.clone());
         assert_eq!(pieces.concat(), whole);
         assert!(std::ptr::eq(&*pieces[1], &*json), "shared, not copied");
     }
@@ -177,7 +177,10 @@ fn invalid_payloads_are_rejected() {
 #[test]
 fn frames_decode_at_any_chunk_boundary() {
     let messages: [&[u8]; 4] = [b"", b"one", &[7; 300], b"x"];
-    let stream: Vec<u8> = messages.iter().flat_map(|message| encode_frame(message)).collect();
+    let stream: Vec<u8> = messages
+        .iter()
+        .flat_map(|message| encode_frame(message))
+        .collect();
     for size in 1..=stream.len() {
         let mut decoder = FrameDecoder::default();
         let mut cut = Vec::new();

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use crate::injected_bugs::Bug;
 use crate::core::Core;
+use crate::injected_bugs::Bug;
 use crate::message::{Body, VoteReply, VoteRequest};
 use crate::quorum::VoteTally;
 use crate::role::ElectionTimer;

@@ -5,8 +5,8 @@
 //! detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
 //! leader, and reports the conflict in [`crate::Status::conflict`].
 
-use crate::injected_bugs::Bug;
 use crate::core::Core;
+use crate::injected_bugs::Bug;
 use crate::message::{Append, SnapshotMeta};
 use crate::types::{EntryId, Index, NodeId, Term};
 

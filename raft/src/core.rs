@@ -7,13 +7,13 @@ use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use crate::injected_bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
 use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::EntrySizeQueue;
+use crate::injected_bugs::Bug;
 use crate::input::LoadResult;
 use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
@@ -363,7 +363,9 @@ impl Core {
         };
         let end = self.committed.min(durable);
         while self.applying < end {
-            let Some(room) = self.remaining_apply_bytes() else { return };
+            let Some(room) = self.remaining_apply_bytes() else {
+                return;
+            };
             let next = self.applying.next();
             match self.log.cached_entries(next, end.next(), room) {
                 Some(entries) => self.emit_entries_to_apply(entries),
@@ -485,7 +487,10 @@ impl Core {
     /// checksum depends on it.
     pub(crate) fn compact(&mut self, limit: Index) {
         let limit = limit.min(self.applied).min(self.log.durable_index());
-        if self.is_installing() || self.pending_compaction.is_some() || limit <= self.log.compaction_point().id.index {
+        if self.is_installing()
+            || self.pending_compaction.is_some()
+            || limit <= self.log.compaction_point().id.index
+        {
             return;
         }
         let retained = self.config.retained_bytes_max;
@@ -510,7 +515,8 @@ impl Core {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.pending_compaction = Some((self.request_disk_read(DiskReadPurpose::Compaction, what), id));
+                self.pending_compaction =
+                    Some((self.request_disk_read(DiskReadPurpose::Compaction, what), id));
             }
         }
     }

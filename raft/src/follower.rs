@@ -1,9 +1,9 @@
 //! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
-use crate::injected_bugs::Bug;
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
+use crate::injected_bugs::Bug;
 use crate::membership::Configuration;
 use crate::message::{
     Append, AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply,

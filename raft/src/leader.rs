@@ -4,17 +4,17 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::EntrySizeQueue;
+use crate::injected_bugs::Bug;
 use crate::membership::{Change, Configuration};
 use crate::message::{
-    AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
-    DataLossRepaired,
+    AppendReply, Body, DataLossRepaired, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome,
+    ReadIndexReply, Sender,
 };
-use crate::progress::{Progress, ReplicationMode, InjectedStaleAckBugs};
+use crate::progress::{InjectedStaleAckBugs, Progress, ReplicationMode};
 use crate::read::{LeaderReads, PendingRead};
 use crate::transfer::Transfer;
 use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};

@@ -144,17 +144,17 @@
 //! for the list. Comments refer to the hazards behind these guards by the same names: R1, R2, R3, R4, R5, R5Rollback,
 //! R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
 
-mod injected_bugs;
 mod candidate;
 mod config;
 mod conflict;
 mod core;
+mod data_loss;
 mod effects;
 mod entry;
 mod error;
 mod follower;
-mod tick_coalescing;
 mod inflight;
+mod injected_bugs;
 mod input;
 mod leader;
 mod log;
@@ -170,7 +170,7 @@ mod role;
 mod snapshot_receive;
 mod snapshot_send;
 mod status;
-mod data_loss;
+mod tick_coalescing;
 mod transfer;
 mod types;
 mod writes;
@@ -187,9 +187,9 @@ pub use error::{ConfigError, Refusal};
 pub use input::{Input, LoadResult};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
-    AcknowledgedEntry, Append, AppendReply, Body, Heartbeat, HeartbeatReply, Message, Proposal,
-    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, DataLossRepaired,
-    VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, DataLossRepaired, Heartbeat, HeartbeatReply, Message,
+    Proposal, ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, VoteReply,
+    VoteRequest,
 };
 pub use node::Raft;
 pub use quorum::VoteTally;

@@ -224,7 +224,11 @@ impl Configuration {
         out.push(ENCODING_VERSION);
         out.extend_from_slice(&(self.members.len() as u16).to_le_bytes());
         for (id, member) in &self.members {
-            assert!(*id == member.id, "member {} is stored under the wrong node ID {id}", member.id);
+            assert!(
+                *id == member.id,
+                "member {} is stored under the wrong node ID {id}",
+                member.id
+            );
             assert!(
                 member.address.len() <= ADDRESS_BYTES_MAX,
                 "the address of node {id} is too long"

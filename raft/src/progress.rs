@@ -164,9 +164,7 @@ impl Progress {
         if known == sender.suspicion {
             return false;
         }
-        self.suspect = sender
-            .suspicion
-            .map(|since| PeerDataLoss { since, target: None });
+        self.suspect = sender.suspicion.map(|since| PeerDataLoss { since, target: None });
         if self.suspect.is_none() {
             return false;
         }

@@ -13,9 +13,9 @@
 
 use bytes::{Bytes, BytesMut};
 
-use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::effects::{ChunkWrite, SnapshotTask};
+use crate::injected_bugs::Bug;
 use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotReply};
 use crate::types::{DiskSpaceLevel, NodeId, Token};
 

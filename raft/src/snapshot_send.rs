@@ -7,9 +7,9 @@
 
 use std::collections::VecDeque;
 
-use crate::injected_bugs::Bug;
 use crate::core::{Core, DiskReadPurpose, PendingSnapshot};
 use crate::effects::{LoadTarget, SnapshotTask};
+use crate::injected_bugs::Bug;
 use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Body, SnapshotChunk, SnapshotMeta, SnapshotReply};

@@ -103,7 +103,10 @@ impl WriteTracker {
 
     /// Handles the completion of all writes up to `token`. Returns the index up to which the log is now durable.
     pub(crate) fn mark_persisted(&mut self, token: Token) -> Option<Index> {
-        assert!(token < self.next, "disk write {token} was reported as complete but never submitted");
+        assert!(
+            token < self.next,
+            "disk write {token} was reported as complete but never submitted"
+        );
         self.confirmed = self.confirmed.max(token);
         let mut proven = None;
         while let Some(claim) = self.pending.front() {

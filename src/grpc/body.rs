@@ -211,7 +211,11 @@ async fn next_chunk(body: &mut RecvStream, deadline: &mut Option<Instant>) -> Re
 }
 
 /// The message in a frame, decompressed if needed. It may have up to `bytes_max` bytes.
-pub(super) fn decompress_message(frame: Frame, encoding: Encoding, bytes_max: usize) -> Result<Bytes, BodyError> {
+pub(super) fn decompress_message(
+    frame: Frame,
+    encoding: Encoding,
+    bytes_max: usize,
+) -> Result<Bytes, BodyError> {
     if !frame.compressed {
         return Ok(frame.message);
     }

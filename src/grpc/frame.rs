@@ -33,7 +33,7 @@ impl Frame {
                 ..COPY_THRESHOLD_BYTES => {
                     nacos::frame_with_rendered_field(message, name, json.suffix()).into()
                 }
-                _ => Frame(nacos::frame_parts_with_shared_json(
+                _ => Frame(nacos::encode_chunks_with_shared_json(
                     message,
                     name,
                     json.suffix().clone(),

@@ -143,9 +143,10 @@ async fn authenticate(
 pub(super) fn record_omitted_resource(call: &Call) {
     let who = call.identity.get().map(Identity::name).unwrap_or_default();
     if let Some(access) = call.gateway.access_control() {
-        access
-            .unauthorized_requests
-            .record_rejected(&describe_unauthorized_request(call, who), AccessDenied::NotAllowed);
+        access.unauthorized_requests.record_rejected(
+            &describe_unauthorized_request(call, who),
+            AccessDenied::NotAllowed,
+        );
     }
 }
 

@@ -19,7 +19,9 @@ use proto::nacos::{Message as _, Payload, TextMap};
 use tokio::time::{Sleep, sleep};
 use tracing::debug;
 
-use super::body::{BODY_TIMEOUT, BodyError, BodyReservation, Encoding, RESERVATION_STEP_BYTES, decompress_message};
+use super::body::{
+    BODY_TIMEOUT, BodyError, BodyReservation, Encoding, RESERVATION_STEP_BYTES, decompress_message,
+};
 use super::connection::{Client, ClientSetup};
 use super::message_queue::MessageQueue;
 use super::session::{GrpcSession, response_headers};
@@ -174,8 +176,8 @@ impl ClientStream {
                 return Ok(());
             };
             self.unfinished = None;
-            let message =
-                decompress_message(frame, self.encoding, MESSAGE_BYTES_MAX).map_err(StreamEndReason::Malformed)?;
+            let message = decompress_message(frame, self.encoding, MESSAGE_BYTES_MAX)
+                .map_err(StreamEndReason::Malformed)?;
             if let Some(client) = &self.client {
                 client.record_message();
             }
@@ -318,7 +320,11 @@ impl Drop for ClientStream {
     }
 }
 
-fn parse_client_setup(payload: &Payload, setup: &ConnectionSetupRequest<'_>, ip: std::net::IpAddr) -> ClientSetup {
+fn parse_client_setup(
+    payload: &Payload,
+    setup: &ConnectionSetupRequest<'_>,
+    ip: std::net::IpAddr,
+) -> ClientSetup {
     let labels = read_labels(&setup.labels);
     let app_name = ["AppName", "app"]
         .iter()

@@ -10,6 +10,7 @@ mod client_metrics;
 mod gray;
 mod history;
 mod history_v3;
+mod import_export;
 mod listener;
 mod metadata;
 #[cfg(feature = "openapi")]
@@ -21,7 +22,6 @@ mod releases;
 mod removal;
 mod selection;
 mod syntax;
-mod import_export;
 mod v1;
 mod v2;
 mod v3;

@@ -9,16 +9,16 @@ mod dns;
 mod environments;
 mod files;
 mod find;
-mod registry_sync;
 mod imports;
 mod keys;
 mod limits;
-mod service_outages;
 mod maintenance;
 mod namespaces;
 #[cfg(feature = "openapi")]
 pub(super) mod openapi;
 mod preview;
+mod registry_sync;
+mod service_outages;
 mod service_stats;
 mod session;
 mod webhooks;

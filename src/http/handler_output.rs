@@ -51,7 +51,11 @@ impl HandlerOutput {
                 let written = write(&services, &mut list);
                 list.writer.end(written);
             });
-            let ended = |_| Err(Error::Internal("failed to stream the complete list response".to_owned()));
+            let ended = |_| {
+                Err(Error::Internal(
+                    "failed to stream the complete list response".to_owned(),
+                ))
+            };
             let content = content.await.unwrap_or_else(ended)?;
             Ok(reply::with_content(dialect.content_type(), content))
         })

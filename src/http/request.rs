@@ -201,7 +201,10 @@ pub(super) mod tests {
             Some("1")
         );
         assert_eq!(
-            test_request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
+            test_request(Method::POST, "/", &[], "a=1")
+                .params()
+                .unwrap()
+                .get("a"),
             Some("1")
         );
         let json = [("content-type", "application/json")];

@@ -8,7 +8,7 @@ pub(super) mod local_commands;
 pub(super) mod lock_expiry;
 pub(super) mod log_compaction;
 pub(super) mod naming_cleanup;
+pub(super) mod offline_expiry;
 pub(super) mod quarantine;
 pub(super) mod reclaim_space;
-pub(super) mod offline_expiry;
 pub(super) mod retention;

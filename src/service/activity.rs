@@ -271,14 +271,14 @@ impl Services {
         let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.is_visible(&config));
         Ok(match subject.kind {
             StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
-                name.is_some_and(|name| sight.ai.is_visible(&Resource::for_ai_resource(&id, Some(name)))) || shows_config()
+                name.is_some_and(|name| sight.ai.is_visible(&Resource::for_ai_resource(&id, Some(name))))
+                    || shows_config()
             }
             StoredKind::Service | StoredKind::Override => {
                 item(Kind::Naming).is_some_and(|service| sight.services.is_visible(&service))
             }
             StoredKind::Proposal => {
-                let stored =
-                    Record::parse_proposal_id(target).map(|(id, _)| self.configs.state.proposal(id));
+                let stored = Record::parse_proposal_id(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(table_read_error)?.flatten() {
                     // A proposal's reason may mention any config in it, so visibility depends on all of these
                     // configs.

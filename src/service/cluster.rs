@@ -3,23 +3,23 @@
 pub mod capacity;
 pub(super) mod consistency;
 pub mod health;
+pub mod load_history;
 pub mod members;
 pub mod nodes;
 pub mod notices;
 pub mod outages;
 mod replica;
 pub mod server_list;
-pub mod load_history;
 
 use std::sync::Arc;
 
 use raft::Index;
 
 use self::consistency::ConsistencyCheck;
+use self::load_history::Trends;
 use self::notices::Notices;
 use self::outages::MemberOutages;
 use self::server_list::ServerList;
-use self::load_history::Trends;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;

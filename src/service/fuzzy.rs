@@ -28,8 +28,8 @@ use domain::model::GroupedKey;
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::push::{
-    FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, MATCHES_MAX, Outbox, PushFailureAction,
-    InFlightPushes,
+    FuzzyPattern, FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges, InFlightPushes, MATCHES_MAX, Outbox,
+    PushFailureAction,
 };
 
 pub use self::watchable::Watchable;

@@ -12,9 +12,9 @@ use std::sync::Arc;
 
 use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
+use migration::last_synced::{Drift, sync_key_and_md5};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
-use migration::last_synced::{Drift, sync_key_and_md5};
 
 pub use self::accounts::DryRunAccounts;
 pub use self::job::{ImportJobs, JobStatus};
@@ -26,7 +26,7 @@ use super::config::Configs;
 use super::follow::RegistrySync;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, instance_md5};
+use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -134,7 +134,10 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let Some(registry) = options.registry.filter(|_| self.follow.supports_last_synced_state()) else {
+        let Some(registry) = options
+            .registry
+            .filter(|_| self.follow.supports_last_synced_state())
+        else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;

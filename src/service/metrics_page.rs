@@ -5,7 +5,7 @@ mod nacos;
 
 use super::services::Services;
 use engine::clock;
-use engine::metrics::{HistogramSnapshot, DnsMetrics, MetricsWriter, names, process};
+use engine::metrics::{DnsMetrics, HistogramSnapshot, MetricsWriter, names, process};
 
 impl Services {
     /// The page in the text format of Prometheus; `None` if metrics are disabled.

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::log::ReplicatedLog;
 use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
@@ -204,8 +204,9 @@ mod tests {
 
     #[test]
     fn ids_names_and_descriptions_are_checked() {
-        let check =
-            |id: &str, name: &str, text: &str| validated_namespace(NamespaceId::new(id), name, text).map(drop);
+        let check = |id: &str, name: &str, text: &str| {
+            validated_namespace(NamespaceId::new(id), name, text).map(drop)
+        };
         assert_eq!(check("a", "n", ""), Ok(()));
         assert_eq!(check("a", "名", "any text: #$%"), Ok(()));
         for (id, name) in [("a b", "n"), ("a", "n#"), ("a", " "), ("a", "")] {

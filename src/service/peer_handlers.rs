@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::clients::LISTED_MAX;
-use super::peer_queries::{QueriedService, PeerQuery, encode_json};
+use super::peer_queries::{PeerQuery, QueriedService, encode_json};
 use super::services::Services;
 use super::webhooks::local_alerts;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
@@ -74,7 +74,9 @@ impl Services {
                         .ok()?,
                 )
             }
-            PeerQuery::Listened { ip } => encode_json(&self.configs.listeners.handle_listened_configs_query(&ip)),
+            PeerQuery::Listened { ip } => {
+                encode_json(&self.configs.listeners.handle_listened_configs_query(&ip))
+            }
             PeerQuery::ClientMetrics(asked) => encode_json(&self.clients.local_metrics(&asked).await),
             PeerQuery::Observed {} => encode_json(&self.access.unauthorized_requests.recent_summaries()),
             PeerQuery::Busiest {} => encode_json(&self.clients.local_busiest_clients()),

@@ -13,8 +13,8 @@ pub use self::views::{ApprovalRulesView, ListedProposal};
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::log::ReplicatedLog;
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};
@@ -310,7 +310,10 @@ impl Proposals {
             return self.check_rules(wanted).map(|()| false);
         }
         let id = proposal.id;
-        for step in self.read_storage(move |state| state.proposal_contents(id)).await? {
+        for step in self
+            .read_storage(move |state| state.proposal_contents(id))
+            .await?
+        {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {

@@ -23,8 +23,8 @@ pub use self::model::{Publication, Release};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
-use super::base::log::ReplicatedLog;
 use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::log::ReplicatedLog;
 use super::base::release_options::ProposalOptions;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
@@ -208,7 +208,8 @@ impl Releases {
             // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
             // override the synced config forever.
             if !step.removes_gray_version() {
-                self.log.check_namespace_writable(caller, &step.key().namespace_id())?;
+                self.log
+                    .check_namespace_writable(caller, &step.key().namespace_id())?;
             }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;

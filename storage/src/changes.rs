@@ -40,7 +40,10 @@ impl Changes {
     pub(crate) fn put(&mut self, table: u8, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         let start = self.values.len();
         write(&mut self.values);
-        assert!(self.values.len() >= start, "the row encoder must only append to the shared value buffer");
+        assert!(
+            self.values.len() >= start,
+            "the row encoder must only append to the shared value buffer"
+        );
         self.push(table, key, Some(start..self.values.len()));
     }
 

@@ -21,7 +21,7 @@ use crate::incremental_sync::sync_new_tables;
 use crate::space::InsufficientSpace;
 use crate::store::Store;
 pub(crate) use plan::GARBAGE_BYTES_MIN;
-use plan::{LEVELED_TRIGGER_RUNS, COMPACTION_HEADROOM_BYTES, CompactionPlan, SCAN_BYTES_MAX};
+use plan::{COMPACTION_HEADROOM_BYTES, CompactionPlan, LEVELED_TRIGGER_RUNS, SCAN_BYTES_MAX};
 
 /// Interval at which the compaction thread checks for work without being woken.
 const COMPACTION_POLL_INTERVAL: Duration = Duration::from_secs(1);
@@ -70,7 +70,10 @@ impl Store {
                 break;
             }
             self.remove_unfinished_tables()?;
-            let (started, is_little) = (Instant::now(), self.tree.levels().run_bytes < SMALL_COMPACTION_BYTES);
+            let (started, is_little) = (
+                Instant::now(),
+                self.tree.levels().run_bytes < SMALL_COMPACTION_BYTES,
+            );
             let stuck = match self.run_due_compactions(&mut counted) {
                 Ok(stuck) => stuck,
                 Err(StorageError::InsufficientSpace(shortage)) => Some(BlockedCompaction {
@@ -111,7 +114,8 @@ impl Store {
         }
         let levels = self.tree.levels();
         let garbage = self.is_idle().then(|| self.garbage_bytes.load(Relaxed));
-        let ample_bytes = levels.compaction_output_bytes_max(levels.default_compaction_plan()) + COMPACTION_HEADROOM_BYTES;
+        let ample_bytes =
+            levels.compaction_output_bytes_max(levels.default_compaction_plan()) + COMPACTION_HEADROOM_BYTES;
         let is_tight = self.largest_rows_bytes.load(Relaxed) >= SCAN_BYTES_MAX
             || self.disk_budget.check_space_for_compaction(ample_bytes).is_err();
         let due = match self.must_compact_large_rows() {
@@ -147,7 +151,9 @@ impl Store {
             let before = self.tree.manifest_number();
             self.run_compaction(
                 CompactionPlan::Leveled,
-                self.tree.levels().compaction_output_bytes_max(CompactionPlan::Leveled),
+                self.tree
+                    .levels()
+                    .compaction_output_bytes_max(CompactionPlan::Leveled),
             )?;
             if self.tree.manifest_number() == before || self.is_closing() {
                 return Ok(());
@@ -244,7 +250,8 @@ impl Store {
     /// Reports the maximum output size of the next compaction to the disk space check.
     pub(crate) fn report_next_compaction_size(&self) {
         let levels = self.tree.levels();
-        self.disk_budget
-            .reserve_for_next_compaction(levels.compaction_output_bytes_max(levels.default_compaction_plan()));
+        self.disk_budget.reserve_for_next_compaction(
+            levels.compaction_output_bytes_max(levels.default_compaction_plan()),
+        );
     }
 }

@@ -12,13 +12,13 @@ use raft::{
     Term,
 };
 
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::dir::{self, DataDirLock, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
 use crate::log::{Wal, WalChange, entry_position};
-use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
 use crate::table::{Tables, TablesContext};

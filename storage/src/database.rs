@@ -17,10 +17,10 @@ use fjall::CompressionType;
 
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
-use crate::recovery_finding::RecoveryFinding;
 use crate::fjall_internals::{self, LsmTree};
 use crate::journal::{self, DatabaseKind};
 use crate::platform;
+use crate::recovery_finding::RecoveryFinding;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 
 /// Content of the file `version`.

@@ -224,8 +224,10 @@ pub enum OpenError {
         reason: String,
     },
     /// The operation is not possible in the current initialization stage of the data directory.
-    #[error("the data directory {folder} is in initialization stage `{found}`, but this operation requires stage \
-        `{needed}`")]
+    #[error(
+        "the data directory {folder} is in initialization stage `{found}`, but this operation requires stage \
+        `{needed}`"
+    )]
     WrongStage {
         /// The data directory.
         folder: PathBuf,

@@ -90,7 +90,12 @@ impl FrameFile {
         for frame in frames {
             let length = u32::try_from(frame.len()).ok();
             let length = length.filter(|_| (1..=FRAME_BYTES_MAX).contains(&frame.len()));
-            let impossible = || io::Error::new(io::ErrorKind::InvalidInput, "the record to append to the file is empty or too long");
+            let impossible = || {
+                io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    "the record to append to the file is empty or too long",
+                )
+            };
             let length = length.ok_or_else(impossible)?;
             out.extend(length.to_le_bytes());
             out.extend(crc32fast::hash(frame).to_le_bytes());

@@ -12,12 +12,12 @@ use std::path::Path;
 
 use raft::{Boot, Configuration, Entry, EntryId, EntryKind, HardState, Index, Member};
 
+use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::dir::{self, FORMAT_VERSION, FormatFile};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
 use crate::log::{WalChange, entry_position};
-use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{ClusterId, OpenedStorage, Options, Paths, RecoveryFinding, StateLayout, membership};
 pub use inspect::{Inspection, inspect};
@@ -296,7 +296,10 @@ impl fmt::Display for RecoveryReport {
             .iter()
             .any(|finding| matches!(finding, RecoveryFinding::Suspect { .. }))
         {
-            write!(f, "\nchanges that were acknowledged after the last remaining log entry may be lost")?;
+            write!(
+                f,
+                "\nchanges that were acknowledged after the last remaining log entry may be lost"
+            )?;
         }
         Ok(())
     }

@@ -43,13 +43,13 @@ use fjall::Snapshot;
 use raft::{Index, LogBase};
 
 use crate::changes::Changes;
+use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::database;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::fjall_internals::{self, RUNS_LISTED_MAX, LsmTree};
+use crate::fjall_internals::{self, LsmTree, RUNS_LISTED_MAX};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
-use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
 use crate::verify::Verifier;
@@ -220,7 +220,11 @@ impl RunningStore {
             .name(name.into())
             .spawn(move || store.run_worker(work));
         let thread = thread.map_err(|source| {
-            StorageError::file("cannot start a background thread for the state directory", &self.store.dir, source)
+            StorageError::file(
+                "cannot start a background thread for the state directory",
+                &self.store.dir,
+                source,
+            )
         })?;
         self.threads.push(thread);
         Ok(())
@@ -517,8 +521,12 @@ impl Store {
     /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
     /// thread that no longer exists.
     fn run_worker(&self, work: fn(&Store) -> Result<(), StorageError>) {
-        let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
-            .unwrap_or_else(|_| Err(StorageError::Panicked("a flush or compaction thread of the state tables panicked".into())));
+        let result =
+            std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self))).unwrap_or_else(|_| {
+                Err(StorageError::Panicked(
+                    "a flush or compaction thread of the state tables panicked".into(),
+                ))
+            });
         if let Err(error) = result {
             let mut layers = self.lock_buffers();
             // The first failure is kept, because it is the cause of later ones.
@@ -584,7 +592,8 @@ impl Store {
             // When disk space is low, each sorted run is compacted before the next one is written. Otherwise the runs
             // could use up the space for their compaction.
             let must_merge = can_merge
-                && (levels.is_compaction_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
+                && (levels.is_compaction_overdue()
+                    || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);

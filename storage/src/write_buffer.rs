@@ -248,7 +248,13 @@ impl WriteBuffer {
         let rows = self.read();
         let (keys, values) = (Bytes::copy_from_slice(&rows.keys), rows.values.clone());
         let mut visible = Vec::with_capacity(rows.newest.len());
-        visible.extend(rows.rows.iter().take(count).filter(|row| row.newer >= count).cloned());
+        visible.extend(
+            rows.rows
+                .iter()
+                .take(count)
+                .filter(|row| row.newer >= count)
+                .cloned(),
+        );
         drop(rows);
         let mut tables = vec![Vec::new(); usize::from(u8::MAX) + 1];
         for (index, row) in visible.iter().enumerate() {

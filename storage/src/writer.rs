@@ -46,13 +46,13 @@ use self::cleaner::LogCleaner;
 use self::coalesce::CoalescedWrites;
 use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
+use crate::checkpoint::{CheckpointFile, LogCheckpoint};
 use crate::codec;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, entry_position};
-use crate::checkpoint::{CheckpointFile, LogCheckpoint};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
@@ -527,7 +527,10 @@ impl<'a> Writer<'a> {
     }
 
     /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
-    fn checkpoint_before_truncation(&self, fold: &CoalescedWrites) -> Result<Option<LogCheckpoint>, StorageError> {
+    fn checkpoint_before_truncation(
+        &self,
+        fold: &CoalescedWrites,
+    ) -> Result<Option<LogCheckpoint>, StorageError> {
         let mark = *self.state.mark.checkpoint();
         if let Some(snapshot) = fold.reset_to {
             return Ok(Some(LogCheckpoint {

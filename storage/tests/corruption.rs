@@ -5,8 +5,8 @@
 use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Persist, Term};
-use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
 use storage::checkpoint::{CheckpointSlots, SLOT_BYTES, SLOT_STRIDE};
+use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
 use storage::{OpenError, RecoveryFinding};
 
 use crate::support::{

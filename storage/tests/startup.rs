@@ -301,7 +301,7 @@ fn log_from_before_reinitialization_is_restored_with_advice() {
 }
 
 #[test]
-fn single_node_runs_with_bit_flip_and_can_discard_only_that_block() {
+fn single_node_survives_bit_flip_and_loses_only_the_corrupt_block() {
     let dir = sample_data_dir(SINGLE_NODE, true);
     flip_middle_bit(&largest_table(&dir.path().join("state")));
     let readable = readable_rows(&open(dir.path()).unwrap().tables);

@@ -2,21 +2,21 @@
 
 mod ai;
 mod ai_files;
+mod auth_server;
+mod cli_invariants;
 mod copied_attributes;
 #[cfg(feature = "mysql")]
 mod database;
 mod directory;
-mod limits;
 mod doc_examples;
+mod last_synced_state;
+mod limits;
 mod migration;
+mod mistyped_targets;
 mod pipes;
 mod results;
-mod cli_invariants;
 mod run;
-mod last_synced_state;
-mod mistyped_targets;
 mod tls;
-mod auth_server;
 
 use std::fs;
 use std::path::Path;
@@ -518,7 +518,11 @@ async fn cli_falls_back_to_api_v1() {
             .publish(key, new("a: 1", Condition::Absent))
             .await
             .expect("it is published");
-        let found = client.get_config(key).await.expect("a response").expect("a config");
+        let found = client
+            .get_config(key)
+            .await
+            .expect("a response")
+            .expect("a config");
         assert_eq!(
             (found.content.as_str(), found.attributes.kind.as_str()),
             ("a: 1", "yaml")
@@ -538,7 +542,14 @@ async fn cli_falls_back_to_api_v1() {
         let versions = client.fetch_config_history(key).await.expect("a history");
         assert_eq!(versions.len(), 2);
         let first = versions[1].id.parse().expect("a number");
-        assert_eq!(client.fetch_history_version(key, first).await.expect("a version").0, "a: 1");
+        assert_eq!(
+            client
+                .fetch_history_version(key, first)
+                .await
+                .expect("a version")
+                .0,
+            "a: 1"
+        );
         client.delete_config(key).await.expect("it is deleted");
         assert_eq!(client.get_config(key).await, Ok(None));
     }
@@ -563,7 +574,10 @@ async fn cli_falls_back_to_api_v1() {
         client.instances(key).await.expect("instances")[0].metadata["zone"],
         "a"
     );
-    client.deregister_persistent(key, address).await.expect("it is deregistered");
+    client
+        .deregister_persistent(key, address)
+        .await
+        .expect("it is deregistered");
     assert_eq!(client.instances(key).await.expect("instances").len(), 0);
     node.stop();
 }

@@ -65,7 +65,7 @@ const RENAMED_COMMANDS: &[(&str, &str)] = &[
 /// Commands that version 0.4 does not have.
 const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
 
-fn command_name_in_0_4(command: &str) -> &str {
+fn legacy_command_name(command: &str) -> &str {
     let renamed = RENAMED_COMMANDS.iter().find(|(name, _)| *name == command);
     renamed.map_or(command, |(_, old)| old)
 }
@@ -97,7 +97,7 @@ fn record_results(program: &Path) -> String {
     });
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
-        let command = command_name_in_0_4(&command);
+        let command = legacy_command_name(&command);
         for (flag, default) in observe::parse_default_values(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
@@ -153,7 +153,7 @@ fn every_command_has_contract_case_and_accepts_json_flag() {
         }
         let has_case = CASES
             .lines()
-            .any(|case| format!("{case} ").starts_with(&format!("{} ", command_name_in_0_4(&command))));
+            .any(|case| format!("{case} ").starts_with(&format!("{} ", legacy_command_name(&command))));
         assert!(
             has_case || NEW_COMMANDS.contains(&&*command),
             "add `{command}` to contract/cases.txt"

@@ -140,8 +140,9 @@ fn serves_directories_on_loopback_until_stdin_closes() {
 fn flags_enable_auth_and_signal_stops_server() {
     let project = ProjectDir::new();
     let logins = "--enable-open-api-auth true --init-admin-password only-for-tests";
-    let mut server =
-        spawn_dev_server(&mut project.rnacos_command(&format!("dev --load configs --free-ports --json {logins}")));
+    let mut server = spawn_dev_server(
+        &mut project.rnacos_command(&format!("dev --load configs --free-ports --json {logins}")),
+    );
     let get = format!(
         "config get app.yaml --url http://{}",
         read_server_address(&mut server)
@@ -179,7 +180,9 @@ fn failed_start_prints_no_address_and_cleans_up() {
         ("--free-ports --http-port 1", 2, "together"),
         ("-e configs/DEFAULT_GROUP/app.yaml", 2, "flags"),
     ] {
-        let done = project.wait_for_exit(spawn_dev_server(&mut project.rnacos_command(&format!("dev --json {flags}"))));
+        let done = project.wait_for_exit(spawn_dev_server(
+            &mut project.rnacos_command(&format!("dev --json {flags}")),
+        ));
         assert_eq!(done.status.code(), Some(code), "{flags}: {done:?}");
         assert!(
             String::from_utf8_lossy(&done.stderr).contains(reason),

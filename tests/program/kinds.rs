@@ -92,7 +92,12 @@ async fn server_with_samples() -> SampleServer {
                 "{}",
                 thing.name()
             );
-            assert_eq!(site.count_objects(thing.kind, "public").await, 0, "{}", thing.name());
+            assert_eq!(
+                site.count_objects(thing.kind, "public").await,
+                0,
+                "{}",
+                thing.name()
+            );
         }
     }
     site
@@ -317,7 +322,8 @@ async fn backups_contain_declared_object_types() {
         {
             let is_included = kind.backup_inclusion() == BackupInclusion::All
                 || (kind.backup_inclusion() == BackupInclusion::WithUsers && has_users);
-            let is_expected = is_included && (has_secrets || kind.secret_redaction() != SecretRedaction::Whole);
+            let is_expected =
+                is_included && (has_secrets || kind.secret_redaction() != SecretRedaction::Whole);
             let cell = if found.contains(&kind) {
                 "included"
             } else {

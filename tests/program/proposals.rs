@@ -3,7 +3,7 @@
 use std::process::{Command, Output, Stdio};
 
 use serde_json::{Value, json};
-use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
 use support::process::{output, wait_for_output};
 use support::test_server::TestServer;
 
@@ -26,7 +26,10 @@ impl ProposalFixture {
         let will = create_user(&server, &admin, "will", "public:*:*", "rw").await;
         let wanda = create_user(&server, &admin, "wanda", "public:*:*", "rw").await;
         let config = "dataId=a&group=DEFAULT_GROUP&content=first&desc=about&schema=s";
-        assert_eq!(post_with_token(&server, CONFIGS_PATH, config, &admin).await.body, "true");
+        assert_eq!(
+            post_with_token(&server, CONFIGS_PATH, config, &admin).await.body,
+            "true"
+        );
         ProposalFixture {
             server,
             rita,

@@ -48,7 +48,10 @@ fn assert_data_dirs_open_intact(dir: &Path, nodes: &[(&str, u16)]) {
 #[test]
 fn stopped_node_of_each_release_opens_intact() {
     for release in RELEASES {
-        assert_data_dirs_open_intact(&unpack_release_fixture(release).path().join("one"), &[("env1", 18_700)]);
+        assert_data_dirs_open_intact(
+            &unpack_release_fixture(release).path().join("one"),
+            &[("env1", 18_700)],
+        );
     }
 }
 

@@ -4,7 +4,7 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use support::accounts::{post_with_token, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, post_with_token, server_with_auth};
 use support::test_server::TestServer;
 
 /// Runs CLI commands in a working directory, as an administrator who may also bypass approvals.
@@ -42,7 +42,10 @@ impl AdminCli<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_supports_every_publish_mode() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
+    let (server, dir) = (
+        server_with_auth().await,
+        tempfile::tempdir().expect("a directory"),
+    );
     let token = access_token_for(&server, "nacos").await;
     post_with_token(
         &server,
@@ -112,7 +115,10 @@ async fn every_command_supports_every_publish_mode() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn promotion_is_one_release_including_prompts() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
+    let (server, dir) = (
+        server_with_auth().await,
+        tempfile::tempdir().expect("a directory"),
+    );
     let token = access_token_for(&server, "nacos").await;
     let me = AdminCli {
         server: &server,

@@ -2,10 +2,10 @@
 //! also has are described from the requests and responses of `tests/server/conformance.rs`, and the others from
 //! `rnacos::http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
 
-mod validating_client;
 mod operations;
 mod responses;
 mod schemas;
+mod validating_client;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;

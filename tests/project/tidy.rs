@@ -143,7 +143,9 @@ fn every_test_file_belongs_to_test_binary() {
             continue;
         }
         let parents = [dir.join("main.rs"), dir.join("lib.rs"), dir.with_extension("rs")];
-        let mut parents = parents.iter().filter(|parent| repository_root().join(parent).exists());
+        let mut parents = parents
+            .iter()
+            .filter(|parent| repository_root().join(parent).exists());
         if !parents.any(|parent| read(parent).contains(&format!("mod {name};"))) {
             lost.push(file.display().to_string());
         }
@@ -350,7 +352,7 @@ const ALLOWED_DUPLICATES: &[&str] = &[
     "logos",
     "logos-codegen",
     "logos-derive",
-    // Derive macros change to a new major version at different times. They are only used at compile time.
+    // Duplicate versions are allowed, because derive macros upgrade at different times. They are only used at compile time.
     "syn",
 ];
 
@@ -481,7 +483,8 @@ fn repository_root() -> &'static Path {
 }
 
 fn read(file: &Path) -> String {
-    fs::read_to_string(repository_root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+    fs::read_to_string(repository_root().join(file))
+        .unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 /// Rust files below a project directory, as sorted relative paths.
@@ -495,7 +498,11 @@ fn rust_files(dir: &str) -> Vec<PathBuf> {
             if path.is_dir() && !path.ends_with("target") {
                 open.push(path);
             } else if path.extension().is_some_and(|extension| extension == "rs") {
-                found.push(path.strip_prefix(repository_root()).expect("below the root").to_owned());
+                found.push(
+                    path.strip_prefix(repository_root())
+                        .expect("below the root")
+                        .to_owned(),
+                );
             }
         }
     }
@@ -515,7 +522,10 @@ fn all_rust_files() -> Vec<PathBuf> {
 }
 
 fn tracked_files() -> Vec<PathBuf> {
-    let listed = Command::new("git").arg("ls-files").current_dir(repository_root()).output();
+    let listed = Command::new("git")
+        .arg("ls-files")
+        .current_dir(repository_root())
+        .output();
     // Without a git checkout, as in a source archive, there are no tracked files to check.
     let Ok(listed) = listed else { return Vec::new() };
     String::from_utf8_lossy(&listed.stdout)

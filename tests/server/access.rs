@@ -12,8 +12,8 @@ use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
-    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post_with_token, server_with_auth,
-    server_with_auth_in_dir, access_token_for,
+    PASSWORD, access_token_for, admin_token, assert_matches_fixture, create_user, login_form,
+    post_with_token, server_with_auth, server_with_auth_in_dir,
 };
 use support::test_server::TestServer;
 use support::wait::wait_until;
@@ -74,8 +74,18 @@ async fn permissions_control_access() {
     // The permission is checked for each config in a long poll.
     let poll = |data_id: &str| format!("Listening-Configs={data_id}%02g%02x%02dev%01");
     let listener = "/nacos/v1/cs/configs/listener";
-    assert_eq!(post_with_token(&server, listener, &poll("a"), &writer).await.status, 200);
-    assert_eq!(post_with_token(&server, listener, &poll("b"), &writer).await.status, 403);
+    assert_eq!(
+        post_with_token(&server, listener, &poll("a"), &writer)
+            .await
+            .status,
+        200
+    );
+    assert_eq!(
+        post_with_token(&server, listener, &poll("b"), &writer)
+            .await
+            .status,
+        403
+    );
     let both = format!("{}b%02g%02x%02dev%01", poll("a"));
     let reported = post_with_token(&server, listener, &both, &writer).await;
     assert_eq!((reported.status, reported.body.trim()), (200, "a%02g%02dev%01"));
@@ -243,9 +253,17 @@ async fn rejected_applications_are_reported() {
     assert_eq!(server.send_raw(unknown.to_owned()).await.status, 403);
     let listener = "/nacos/v1/cs/configs/listener";
     let forbidden = "Listening-Configs=b%02g%02x%02dev%01";
-    assert_eq!(post_with_token(&server, listener, forbidden, &reader).await.status, 403);
+    assert_eq!(
+        post_with_token(&server, listener, forbidden, &reader)
+            .await
+            .status,
+        403
+    );
     let partly = format!("{forbidden}a%02g%02x%02dev%01");
-    assert_eq!(post_with_token(&server, listener, &partly, &reader).await.status, 200);
+    assert_eq!(
+        post_with_token(&server, listener, &partly, &reader).await.status,
+        200
+    );
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9&tenant=other";
     assert_eq!(
         server.get(&format!("{list}&accessToken={reader}")).await.status,
@@ -295,7 +313,9 @@ async fn lists_show_only_readable_items() {
     for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
         let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
         assert_eq!(
-            post_with_token(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
+            post_with_token(&server, "/nacos/v1/cs/configs", &config, &admin)
+                .await
+                .body,
             "true"
         );
         let instance = format!("serviceName={name}&groupName={group}&namespaceId=dev&ip=10.0.0.1&port=80");
@@ -375,7 +395,9 @@ async fn scripts_authenticate_with_api_tokens() {
     assert_eq!(server.send_raw(bearer).await.status, 404);
     let write = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post_with_token(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &secret)
+            .await
+            .status,
         403
     );
     assert_eq!(
@@ -406,7 +428,9 @@ async fn scripts_authenticate_with_api_tokens() {
     let created: Value = serde_json::from_str(&created.body).expect("a token");
     let ci = created["data"]["token"].as_str().expect("a token").to_owned();
     assert_eq!(
-        post_with_token(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &ci)
+            .await
+            .body,
         "true"
     );
     let audit = server
@@ -528,7 +552,9 @@ async fn audit_log_records_who_changed_what() {
     let writer = create_user(&server, &admin, "writer", "*:*:*", "rw").await;
     let config = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post_with_token(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", config, &writer)
+            .await
+            .body,
         "true"
     );
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{create_user, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, create_user, server_with_auth};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;

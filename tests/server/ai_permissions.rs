@@ -5,7 +5,7 @@ use proto::nacos::ai::{
     AgentEndpointRequest, McpServerEndpointRequest, QueryMcpServerRequest, ReleaseMcpServerRequest,
 };
 use serde_json::{Value, json};
-use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
 use support::grpc_node::Client;
 use support::test_server::{HttpResponse, TestServer};
 

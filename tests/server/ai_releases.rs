@@ -3,7 +3,7 @@
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, access_token_for};
+use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, server_with_auth};
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
 
@@ -103,14 +103,22 @@ async fn direct_endpoint_changes_only_on_commit() {
         [("propose", "true"), ("reason", "a new host")],
     );
     assert_eq!(
-        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
+        admin
+            .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &dry)
+            .await
+            .status,
         200
     );
     assert_eq!(
-        reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        reader
+            .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[])
+            .await
+            .status,
         403
     );
-    let proposal = reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &proposed).await;
+    let proposal = reader
+        .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &proposed)
+        .await;
     assert!(admin.endpoint_addresses("1").await.is_empty());
     admin.publish_proposal(&proposal).await;
     wait_until("the published server has its address", async || {
@@ -129,7 +137,10 @@ async fn direct_endpoint_changes_only_on_commit() {
     .await;
 
     assert_eq!(
-        admin.release_mcp_server("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin
+            .release_mcp_server("POST", "mcp", "2", "10.0.0.2", &[])
+            .await
+            .status,
         200
     );
     let rules = [
@@ -200,7 +211,9 @@ async fn only_operator_can_enable_mcp_server() {
         token: "",
     };
     let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
-    anybody.release_mcp_server("POST", client, "1", "10.0.0.1", &[]).await;
+    anybody
+        .release_mcp_server("POST", client, "1", "10.0.0.1", &[])
+        .await;
     anybody
         .request_data("PUT", "mcp/status", &[named, ("enabled", "false")])
         .await;
@@ -281,7 +294,10 @@ async fn private_entry_is_indistinguishable_from_missing() {
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/other", "rw").await;
     assert_eq!(
-        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin
+            .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[])
+            .await
+            .status,
         200
     );
     let card = json!({"skillMd": "---\nname: pay\ndescription: Pays\n---\n"}).to_string();
@@ -345,11 +361,17 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         token: &token,
     };
     assert_eq!(
-        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin
+            .release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[])
+            .await
+            .status,
         200
     );
     assert_eq!(
-        admin.release_mcp_server("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin
+            .release_mcp_server("PUT", "mcp", "2", "10.0.0.2", &[])
+            .await
+            .status,
         200
     );
     let audit = admin
@@ -360,7 +382,10 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         )
         .await;
     assert_eq!(
-        admin.release_mcp_server("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
+        admin
+            .release_mcp_server("PUT", "mcp", "3", "10.0.0.3", &[])
+            .await
+            .status,
         200
     );
     let undo = json!({"undo": {"releases": [audit["items"][0]["release"]]}}).to_string();
@@ -378,10 +403,15 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
     // The scheduled time is in 2096, so it is never reached.
     let [first, second] = [[("atMs", "4000000000000")], [("atMs", "4000000001000")]];
     assert_eq!(
-        admin.release_mcp_server("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
+        admin
+            .release_mcp_server("PUT", "mcp", "4", "10.0.0.4", &first)
+            .await
+            .status,
         200
     );
-    let rejected = admin.release_mcp_server("PUT", "mcp", "5", "10.0.0.5", &second).await;
+    let rejected = admin
+        .release_mcp_server("PUT", "mcp", "5", "10.0.0.5", &second)
+        .await;
     assert!(rejected.body.contains("is already scheduled"), "{rejected:?}");
 
     let renamed =

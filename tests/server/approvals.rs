@@ -12,7 +12,7 @@ use proto::nacos::config::{ConfigPublishRequest, ConfigRemoveRequest};
 use serde_json::Value;
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
-use support::accounts::{assert_matches_fixture, create_user, access_token_for};
+use support::accounts::{access_token_for, assert_matches_fixture, create_user};
 use support::grpc_node::Client;
 use support::mock_ldap::MockDirectory;
 use support::test_server::{HttpResponse, TestServer};

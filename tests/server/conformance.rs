@@ -193,7 +193,9 @@ async fn replay_suite(
                 .is_none_or(|recorded| diff(&case, recorded, response, Strictness::Strict).is_empty())
         };
         let response = pass.send(&case, agrees).await;
-        let is_scored = |recorded: &&RecordedResponse<'_>| case.counts_toward_match_rate() && !recorded.is_disabled_path();
+        let is_scored = |recorded: &&RecordedResponse<'_>| {
+            case.counts_toward_match_rate() && !recorded.is_disabled_path()
+        };
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };

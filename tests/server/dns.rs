@@ -132,10 +132,16 @@ async fn dns_responses_track_registry() {
     port.wait_for_response_code("orders.nacos.", ResponseCode::NXDomain)
         .await;
     register(&server, "serviceName=orders&ip=10.0.0.1").await;
-    assert_eq!(answer_addresses(&port.query_udp("orders.nacos.").await), "10.0.0.1");
+    assert_eq!(
+        answer_addresses(&port.query_udp("orders.nacos.").await),
+        "10.0.0.1"
+    );
     register(&server, "serviceName=orders&ip=10.0.0.2").await;
     register(&server, "serviceName=orders&ip=10.0.0.1&enabled=false").await;
-    assert_eq!(answer_addresses(&port.query_udp("orders.nacos.").await), "10.0.0.2");
+    assert_eq!(
+        answer_addresses(&port.query_udp("orders.nacos.").await),
+        "10.0.0.2"
+    );
     register(&server, "serviceName=orders&ip=10.0.0.2&healthy=false").await;
     let empty = port.query_udp("orders.nacos.").await;
     assert_eq!(
@@ -176,7 +182,10 @@ async fn dns_responses_track_registry() {
 
 #[tokio::test]
 async fn only_listed_namespaces_are_served_with_auth() {
-    let (dir, port) = (Arc::new(tempfile::tempdir().expect("a directory")), DnsPort::find_free());
+    let (dir, port) = (
+        Arc::new(tempfile::tempdir().expect("a directory")),
+        DnsPort::find_free(),
+    );
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[port.setting()]).await;
     wait_until("a persistent instance", async || {
         let form = "serviceName=db&ip=10.0.0.1&port=80&ephemeral=false";

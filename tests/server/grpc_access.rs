@@ -14,7 +14,9 @@ use proto::nacos::naming::{
     ServiceListRequest, ServiceQueryRequest, SubscribeServiceRequest,
 };
 use proto::nacos::remote::HealthCheckRequest;
-use support::accounts::{assert_matches_fixture, create_user, post_with_token, server_with_auth, access_token_for};
+use support::accounts::{
+    access_token_for, assert_matches_fixture, create_user, post_with_token, server_with_auth,
+};
 use support::grpc_node::Client;
 use support::wait::wait_until;
 
@@ -176,11 +178,17 @@ async fn revoking_permission_ends_only_affected_watches() {
     for (client, token) in [(&mut loses, &reader), (&mut keeps, &keeper)] {
         let header = [("accessToken", token.as_str())];
         assert_eq!(
-            client.send_request_with_headers(&subscribe_request(), &header).await.body["resultCode"],
+            client
+                .send_request_with_headers(&subscribe_request(), &header)
+                .await
+                .body["resultCode"],
             200
         );
         assert_eq!(
-            client.send_request_with_headers(&listen_request(), &header).await.body["resultCode"],
+            client
+                .send_request_with_headers(&listen_request(), &header)
+                .await
+                .body["resultCode"],
             200
         );
     }

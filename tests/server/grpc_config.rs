@@ -8,7 +8,9 @@ use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
     ConfigRemoveRequest,
 };
-use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish_request, pushed_config_key};
+use requests::{
+    ConfigClient as _, Node, batch_listen_request, listening_client, publish_request, pushed_config_key,
+};
 use serde_json::{Value, json};
 use support::grpc_client as client;
 use support::wait::with_timeout;

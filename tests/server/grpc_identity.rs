@@ -15,7 +15,9 @@ use proto::nacos::config::{
 use proto::nacos::naming::{Instance, InstanceRequest, SubscribeServiceRequest};
 use proto::nacos::remote::HealthCheckRequest;
 use serde_json::Value;
-use support::accounts::{PASSWORD, admin_token, create_user, post_with_token, server_with_auth, access_token_for};
+use support::accounts::{
+    PASSWORD, access_token_for, admin_token, create_user, post_with_token, server_with_auth,
+};
 use support::grpc_node::{Client, GrpcResponse};
 use support::test_server::TestServer;
 
@@ -128,7 +130,9 @@ fn push_subject(push: &Payload) -> String {
 async fn publish(server: &TestServer, admin: &str, name: &str, content: &str) {
     let form = format!("dataId={name}&group=g&tenant=dev&content={content}");
     assert_eq!(
-        post_with_token(server, "/nacos/v1/cs/configs", &form, admin).await.body,
+        post_with_token(server, "/nacos/v1/cs/configs", &form, admin)
+            .await
+            .body,
         "true"
     );
 }

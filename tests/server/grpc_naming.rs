@@ -4,8 +4,8 @@ mod requests;
 
 use proto::nacos::naming::{InstanceRequest, NamingFuzzyWatchRequest, PersistentInstanceRequest};
 use requests::{
-    Subscriber as _, batch_register_request, deregister_request, instance_with_port, instance_ports, query_request, register_request,
-    service_list_request, service_timestamp, subscribe_request,
+    Subscriber as _, batch_register_request, deregister_request, instance_ports, instance_with_port,
+    query_request, register_request, service_list_request, service_timestamp, subscribe_request,
 };
 use serde_json::json;
 use support::grpc_client as client;
@@ -47,7 +47,10 @@ async fn registered_instance_is_immediately_listed_in_sdk_format() {
         gone.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "deregisterInstance"})
     );
-    assert_eq!(instance_ports(&client.send_request(&query_request("shop")).await.body), [0; 0]);
+    assert_eq!(
+        instance_ports(&client.send_request(&query_request("shop")).await.body),
+        [0; 0]
+    );
     node.stop().await;
 }
 
@@ -82,11 +85,17 @@ async fn registration_replaces_instances_of_connection_in_service() {
         response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "type": "batchRegisterInstance"})
     );
-    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [82, 83]);
+    assert_eq!(
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
+        [82, 83]
+    );
     client
         .send_request(&batch_register_request("shop", &[83, 84]))
         .await;
-    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [83, 84]);
+    assert_eq!(
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
+        [83, 84]
+    );
     client.send_request(&register_request("other", 1)).await;
     drop(client);
     // When the connection ends, its instances are removed.
@@ -105,9 +114,15 @@ async fn two_connections_may_register_same_instance() {
     old.send_request(&register_request("shop", 80)).await;
     new.send_request(&register_request("shop", 80)).await;
     old.send_request(&deregister_request("shop", 80)).await;
-    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [80]);
+    assert_eq!(
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
+        [80]
+    );
     new.send_request(&deregister_request("shop", 80)).await;
-    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [0; 0]);
+    assert_eq!(
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
+        [0; 0]
+    );
     node.stop().await;
 }
 
@@ -152,7 +167,11 @@ async fn service_names_are_paginated_and_filtered_by_group() {
 async fn invalid_parameters_are_rejected() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let mut wrong = vec![register_request("", 80), register_request("shop", 80), register_request("shop", 80)];
+    let mut wrong = vec![
+        register_request("", 80),
+        register_request("shop", 80),
+        register_request("shop", 80),
+    ];
     wrong[1].kind = "dance".into();
     wrong[2].instance.weight = 10_001.0;
     wrong.push(InstanceRequest {
@@ -181,7 +200,10 @@ async fn rejections_use_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
     let responses = [
-        (client.send_request(&query_request("a b")).await, "QueryServiceResponse"),
+        (
+            client.send_request(&query_request("a b")).await,
+            "QueryServiceResponse",
+        ),
         (
             client.send_request(&subscribe_request("a b", "c")).await,
             "SubscribeServiceResponse",
@@ -329,7 +351,9 @@ async fn subscriber_sees_clusters_of_latest_subscription() {
     let mut set = batch_register_request("shop", &[80, 81]);
     set.instances[1].cluster_name = "other".into();
     publisher.send_request(&set).await;
-    let response = subscriber.send_request(&subscribe_request("shop", "other,more")).await;
+    let response = subscriber
+        .send_request(&subscribe_request("shop", "other,more"))
+        .await;
     assert_eq!(instance_ports(&response.body), [81]);
     set.instances[1].port = 82;
     publisher.send_request(&set).await;
@@ -414,7 +438,10 @@ async fn persistent_instance_survives_client_disconnect() {
         rejected.body
     );
     drop(client);
-    assert_eq!(instance_ports(&reader.send_request(&query_request("shop")).await.body), [80]);
+    assert_eq!(
+        instance_ports(&reader.send_request(&query_request("shop")).await.body),
+        [80]
+    );
     reader.send_request(&persistent("deregisterInstance")).await;
     reader.wait_for_ports(&[]).await;
     node.stop().await;

@@ -61,9 +61,20 @@ async fn instance_registers_heartbeats_and_deregisters() {
     );
     let beat = send(&server, "PUT", &format!("{light}&clusterName=c1"), "").await;
     assert!(beat.body.contains("10200"), "{beat:?}");
-    assert!(listed_hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
-    assert_eq!(listed_hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
-    assert!(listed_hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
+    assert!(
+        listed_hosts(&server, "serviceName=s&clusters=c2")
+            .await
+            .is_empty()
+    );
+    assert_eq!(
+        listed_hosts(&server, "serviceName=s&clusters=c2,c1").await.len(),
+        1
+    );
+    assert!(
+        listed_hosts(&server, "serviceName=s&namespaceId=other")
+            .await
+            .is_empty()
+    );
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}&cluster=c1")).await;
     assert_eq!(detail.status, 200);
     assert!(
@@ -206,7 +217,10 @@ async fn disabled_instances_are_hidden_from_clients() {
         let form = format!("serviceName=s&ip=a&{form}");
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     }
-    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [3, 4]);
+    assert_eq!(
+        instance_ports(&listed_hosts(&server, "serviceName=s").await),
+        [3, 4]
+    );
     assert_eq!(
         instance_ports(&listed_hosts(&server, "serviceName=s&healthyOnly=true").await),
         [4]
@@ -399,7 +413,10 @@ async fn switches_take_effect() {
     turn("defaultInstanceEphemeral", "false").await;
     let response = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
     assert_eq!(response.body, "ok");
-    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
+    assert_eq!(
+        listed_hosts(&server, "serviceName=p").await[0]["ephemeral"],
+        false
+    );
     server.close().await;
 }
 
@@ -425,7 +442,10 @@ async fn single_node_lists_same_instances_after_restart() {
         server.get(&list).await.status != 503
     })
     .await;
-    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [80, 80]);
+    assert_eq!(
+        instance_ports(&listed_hosts(&server, "serviceName=s").await),
+        [80, 80]
+    );
     let unknown = server
         .get(&format!("{INSTANCE_PATH}/list?serviceName=unknown"))
         .await;

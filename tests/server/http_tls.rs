@@ -67,7 +67,8 @@ async fn connect(
 }
 
 async fn start_server(more: &[(&str, &str)]) -> TestServer {
-    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture_path(name).display().to_string());
+    let [chain, key] =
+        ["first.cert.pem", "first.key.pem"].map(|name| fixture_path(name).display().to_string());
     let files = [
         ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
         ("RNACOS_GRPC_TLS_KEY_FILE", key.as_str()),
@@ -294,8 +295,8 @@ fn invalid_tls_files_are_explained() {
         ),
         ("first.cert.pem", "missing.pem", "No such file"),
     ] {
-        let error =
-            CertificateKeyPair::read(&fixture_path(certificate), &fixture_path(key)).expect_err("unusable files");
+        let error = CertificateKeyPair::read(&fixture_path(certificate), &fixture_path(key))
+            .expect_err("unusable files");
         let error = error.to_string();
         assert!(
             error.contains(expected) && error.contains("tests/fixtures/tls/"),

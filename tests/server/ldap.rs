@@ -3,7 +3,7 @@
 use serde_json::Value;
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, admin_token, login_form, post_with_token, access_token_for};
+use support::accounts::{PASSWORD, access_token_for, admin_token, login_form, post_with_token};
 use support::grpc_node::Client;
 use support::mock_ldap::{self, BASE_DN, MockDirectory, MockEntry};
 use support::test_server::{HttpResponse, TestServer};

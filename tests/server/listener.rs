@@ -4,7 +4,7 @@
 mod helpers;
 
 use self::helpers::{
-    CONFIGS_PATH, LISTENER_PATH, PartitionProxy, Node, listening_entry, namespaced_listening_entry, poll_form,
+    CONFIGS_PATH, LISTENER_PATH, Node, PartitionProxy, listening_entry, namespaced_listening_entry, poll_form,
 };
 use support::wait::wait_until;
 

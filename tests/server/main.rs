@@ -15,7 +15,6 @@ mod conformance;
 mod copied_attributes;
 mod cross_site;
 mod dns;
-mod stored_settings;
 mod feature_level;
 mod follow;
 mod grpc_access;
@@ -42,6 +41,7 @@ mod redo;
 mod rejected_clients;
 mod releases;
 mod scaling;
+mod stored_settings;
 mod syntax;
 mod webhooks;
 

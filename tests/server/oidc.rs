@@ -5,7 +5,7 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, admin_token, create_user, login_form, post_with_token, access_token_for};
+use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, login_form, post_with_token};
 use support::grpc_node::Client;
 use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::{HttpResponse, TestServer};
@@ -398,9 +398,14 @@ async fn user_gets_group_roles_not_client_roles() {
     );
     let publish = async |groups: Value| {
         let claims = json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "sid": "s", "preferred_username": "bob", "groups": groups});
-        post_with_token(&test_server, CONFIG_PATH, "content=1", &provider.issue_access_token(claims))
-            .await
-            .status
+        post_with_token(
+            &test_server,
+            CONFIG_PATH,
+            "content=1",
+            &provider.issue_access_token(claims),
+        )
+        .await
+        .status
     };
     assert_eq!(publish(json!([])).await, 403);
     assert_eq!(publish(json!(["shop"])).await, 200);

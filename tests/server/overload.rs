@@ -256,7 +256,14 @@ async fn administrator_cannot_be_locked_out_by_own_limit() {
     response_data(&server.post(LIMITS_PATH, &format!("{token}&{nothing}")).await);
     assert_eq!(server.get(CONFIG_PATH).await.status, 503);
     let mut stranger = Client::connect(server.grpc_address()).await;
-    assert_eq!(stranger.call(&ServerCheckRequest::default()).await.result_and_error_code().1, 503);
+    assert_eq!(
+        stranger
+            .call(&ServerCheckRequest::default())
+            .await
+            .result_and_error_code()
+            .1,
+        503
+    );
 
     let token = log_in().await.expect("a login");
     assert_eq!(server.get(&format!("{CONFIG_PATH}&{token}")).await.status, 404);

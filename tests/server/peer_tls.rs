@@ -122,7 +122,10 @@ async fn nodes_requiring_tls_form_cluster() {
 async fn certificates_are_rolled_out_node_by_node() {
     let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
-    let without = StoppedNode::bootstrap_node().start(&[TOKEN]).await.expect("a node");
+    let without = StoppedNode::bootstrap_node()
+        .start(&[TOKEN])
+        .await
+        .expect("a node");
     let rejection = StoppedNode::joining_node("2", &without)
         .start(&tls_settings(&files, "require"))
         .await
@@ -172,7 +175,10 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
             let files = files.settings();
             let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
-            let one = StoppedNode::bootstrap_node().start(&settings).await.expect("a node");
+            let one = StoppedNode::bootstrap_node()
+                .start(&settings)
+                .await
+                .expect("a node");
             let other = StoppedNode::joining_node("2", &one).start(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error}"));
             assert_replicates(&one, &other, "1").await;

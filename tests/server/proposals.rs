@@ -6,7 +6,7 @@ use serde_json::{Value, json};
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
-use support::accounts::{create_user, access_token_for};
+use support::accounts::{access_token_for, create_user};
 use support::mock_ldap::MockDirectory;
 use support::test_server::TestServer;
 

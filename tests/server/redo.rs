@@ -141,6 +141,9 @@ async fn deregistration_and_disconnect_cancel_rejected_registration() {
         is_instance_listed(&server, "wanted").await
     })
     .await;
-    assert!(!is_instance_listed(&server, "deregistered").await && !is_instance_listed(&server, "disconnected").await);
+    assert!(
+        !is_instance_listed(&server, "deregistered").await
+            && !is_instance_listed(&server, "disconnected").await
+    );
     server.close().await;
 }

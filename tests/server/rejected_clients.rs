@@ -1,7 +1,7 @@
 //! The list of rejected clients shows which clients are rejected, and why.
 
 use serde_json::Value;
-use support::accounts::{create_user, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, create_user, server_with_auth};
 
 #[tokio::test(flavor = "multi_thread")]
 async fn locked_user_is_listed_by_name() {

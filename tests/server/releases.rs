@@ -7,7 +7,7 @@ mod namespaces;
 mod undo;
 
 use serde_json::{Value, json};
-use support::accounts::{create_user, post_with_token, server_with_auth, access_token_for};
+use support::accounts::{access_token_for, create_user, post_with_token, server_with_auth};
 use support::test_server::TestServer;
 
 /// A server that requires authentication, with the namespaces `test` and `prod`.

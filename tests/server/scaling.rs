@@ -4,11 +4,11 @@
 //!
 //! The tests wait for states, never for fixed times. The timeouts expire only if there is a bug.
 
+mod admin_queries;
 mod console;
 mod divergence;
 mod isolated_reads;
 mod naming;
-mod admin_queries;
 mod server_list;
 mod starting;
 mod writers;
@@ -94,7 +94,9 @@ async fn dead_node_is_removed_and_rejoins_with_empty_data_dir() {
 
     // The node ID is still bound to the lost data directory, so the new node is rejected with a message that
     // says what to do.
-    let wiped = Node::with_empty_data_dir(3).with_port(port).with_join_address(cluster.peer_address());
+    let wiped = Node::with_empty_data_dir(3)
+        .with_port(port)
+        .with_join_address(cluster.peer_address());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(
         format!("{error:#}").contains("rnacos cluster remove 3"),

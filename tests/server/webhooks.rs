@@ -173,7 +173,9 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
     publish(&server, "b", "1").await;
     publish(&server, "a1", "1").await;
-    let first = receiver.wait_for_message(|one| !one.change_targets().is_empty()).await;
+    let first = receiver
+        .wait_for_message(|one| !one.change_targets().is_empty())
+        .await;
     assert_eq!(first.change_targets(), ["public:g:config/a1"]);
     let change = &first.body["changes"][0];
     assert_eq!(
@@ -206,7 +208,10 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     let again = receiver
         .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
-    assert_eq!(again.change_targets(), ["public:g:config/a2", "public:g:config/a3"]);
+    assert_eq!(
+        again.change_targets(),
+        ["public:g:config/a2", "public:g:config/a3"]
+    );
     *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
@@ -265,7 +270,9 @@ async fn size_limited_receiver_gets_smaller_messages() {
     .await;
     import(&server, COUNT).await;
     receiver
-        .wait_for_message(|one| one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99"))
+        .wait_for_message(|one| {
+            one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99")
+        })
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let accepted = received.iter().filter(|one| one.change_targets().len() <= 30);
@@ -357,7 +364,10 @@ async fn chat_messages_are_localized_and_omit_config_content() {
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn sequence_numbers_do_not_repeat_after_restore() {
-    let (files, receiver) = (tempfile::tempdir().expect("a directory"), MockReceiver::open().await);
+    let (files, receiver) = (
+        tempfile::tempdir().expect("a directory"),
+        MockReceiver::open().await,
+    );
     let number_of_a_change = async |server: &TestServer, data_id: &str| {
         add_webhook(
             server,
@@ -367,7 +377,9 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
         .await;
         publish(server, data_id, "1").await;
         let target = format!("public:g:config/{data_id}");
-        let message = receiver.wait_for_message(|one| one.change_targets() == [&target]).await;
+        let message = receiver
+            .wait_for_message(|one| one.change_targets() == [&target])
+            .await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
     let server = TestServer::open(&SETTINGS).await;

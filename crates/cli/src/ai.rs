@@ -197,7 +197,12 @@ async fn not_found_message(
 }
 
 /// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
-fn confirm_if_protected(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
+fn confirm_if_protected(
+    context: &Context,
+    verb: &str,
+    what: &str,
+    route: &ReleaseOptions,
+) -> Result<(), Failure> {
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),
         (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
@@ -385,9 +390,11 @@ async fn put_prompt(
     };
     let mut created = publish_version(&mut context, name, params, None, way, place).await?;
     let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
-    created
-        .message
-        .extend(before.filter(is_greater).map(|before| not_latest_version_hint(&before)));
+    created.message.extend(
+        before
+            .filter(is_greater)
+            .map(|before| not_latest_version_hint(&before)),
+    );
     Ok(release::release_output(
         &context,
         created.message,

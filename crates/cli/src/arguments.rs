@@ -342,8 +342,8 @@ where
             }
         })
     };
-    let loaded =
-        settings::read(flags.clone(), environment.clone(), file, read_file).map_err(ArgumentsError::Mistakes)?;
+    let loaded = settings::read(flags.clone(), environment.clone(), file, read_file)
+        .map_err(ArgumentsError::Mistakes)?;
     let selection = ServerSelection {
         url: innermost_flag_value(&matches, "url"),
         profile,
@@ -395,7 +395,8 @@ fn load_dev_settings(
     }
     let flags = crate::dev::with_dev_defaults(&command, flags).map_err(|reason| conflict(&reason))?;
     let no_file = |_: &Path| Err(io::ErrorKind::NotFound.into());
-    let loaded = settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(ArgumentsError::Mistakes)?;
+    let loaded =
+        settings::read(flags.clone(), BTreeMap::new(), None, no_file).map_err(ArgumentsError::Mistakes)?;
     let action = Action::Dev(command, flags);
     Ok(ParsedCommandLine {
         action,

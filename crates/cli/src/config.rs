@@ -21,8 +21,8 @@ use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::ConnectionArgs;
-use crate::typo_hints::missing_config_message;
 use crate::output::{format_table, warn};
+use crate::typo_hints::missing_config_message;
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Config, ReleaseOptions};
@@ -145,7 +145,9 @@ pub(super) async fn run(command: &ConfigCommand, settings: &Settings) -> Command
             existence,
             server,
         } => history(read(server).await?, name, *version, existence.must_exist).await,
-        ConfigCommand::Listeners { name, server } => delivery::list_listeners(read(server).await?, name).await,
+        ConfigCommand::Listeners { name, server } => {
+            delivery::list_listeners(read(server).await?, name).await
+        }
         ConfigCommand::Rollback {
             name,
             version,
@@ -201,7 +203,11 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let mut wanted = Vec::new();
     for one in listed {
         // A config that was deleted after the listing is skipped.
-        if let Some(config) = context.client.get_config((from, &one.group, &one.data_id)).await? {
+        if let Some(config) = context
+            .client
+            .get_config((from, &one.group, &one.data_id))
+            .await?
+        {
             let copy = (command.to.as_str(), one.group.as_str(), one.data_id.as_str());
             let content = adapt_content_to_target(&mut context, from, copy, config.content).await?;
             wanted.push(DesiredConfig {
@@ -233,7 +239,10 @@ async fn promote(mut context: Context, command: &PromoteCommand) -> CommandResul
     let output = publish_with_messages(context, &command.to, wanted, how, &ai.describe()).await?;
     if has_more {
         if !namespace_exists(&mut second, &command.to).await? {
-            second.client.create_namespace(&command.to, &command.to, "").await?;
+            second
+                .client
+                .create_namespace(&command.to, &command.to, "")
+                .await?;
         }
         let route = client::ReleaseOptions {
             part_of: output.release,
@@ -354,7 +363,10 @@ async fn history(
     must_exist: bool,
 ) -> CommandResult {
     if let Some(version) = version {
-        let (content, _) = context.client.fetch_history_version(config_key(name), version).await?;
+        let (content, _) = context
+            .client
+            .fetch_history_version(config_key(name), version)
+            .await?;
         return Ok(match context.json {
             true => Output::json(&serde_json::json!({"version": version.to_string(), "content": content})),
             false => Output::text(content),

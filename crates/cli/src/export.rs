@@ -3,10 +3,10 @@
 mod accounts;
 mod backup_items;
 mod instances;
-mod remote_only;
 mod prompts_and_skills;
-mod target;
 mod r_nacos_file;
+mod remote_only;
+mod target;
 
 use std::fs::File;
 use std::io::Write as _;
@@ -20,8 +20,8 @@ use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOption
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
-use crate::progress::{Progress, Unit};
 use crate::last_synced::LastSyncedState;
+use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};

@@ -97,7 +97,8 @@ async fn start_sync(
     remote: &RemoteRegistryArgs,
     more: &[(&str, &str)],
 ) -> CommandResult {
-    let registry = normalize_registry_address(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
+    let registry =
+        normalize_registry_address(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
@@ -220,7 +221,10 @@ fn status_text(status: &Value) -> String {
         let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
         let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
-        lines.push(("instances mirrored from the remote registry", number("/copiesHere").to_string()));
+        lines.push((
+            "instances mirrored from the remote registry",
+            number("/copiesHere").to_string(),
+        ));
         lines.extend(sync_problems(status));
         lines.extend(item_problem_lines(status));
         return render_lines(&lines);

@@ -24,7 +24,11 @@ pub(super) async fn run(
         let health = match selection.select_server(&mut settings) {
             Ok(()) => {
                 let mut context = Context::read_only(&command.server, &settings)?;
-                context.client.check_health(command.ready).await.map_err(Failure::from)
+                context
+                    .client
+                    .check_health(command.ready)
+                    .await
+                    .map_err(Failure::from)
             }
             stopped => stopped,
         };

@@ -21,10 +21,10 @@ use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
 use migration::item::{Item, Name, SourceEvent, namespace_or_public};
+use migration::last_synced;
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
-use migration::last_synced;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";

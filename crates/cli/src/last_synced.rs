@@ -7,7 +7,7 @@ use http::Method;
 
 use crate::Failure;
 use client::{Client, ClientError};
-use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, matching_registries};
+use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
 use migration::last_synced::{Drift, LastSyncedJson, SYNC_BASE_ROUTE};
@@ -24,7 +24,9 @@ pub(crate) async fn read(own: &mut Client) -> Result<Option<Vec<LastSyncedEntry>
         Err(error) => return Err(error.into()),
     };
     let invalid = |reason: &dyn std::fmt::Display| {
-        Failure::Failed(format!("the server sent an invalid record of the last-synced state: {reason}"))
+        Failure::Failed(format!(
+            "the server sent an invalid record of the last-synced state: {reason}"
+        ))
     };
     let rows: Vec<LastSyncedJson> = serde_json::from_value(rows).map_err(|error| invalid(&error))?;
     let entries = rows
@@ -101,7 +103,12 @@ impl LastSyncedState {
     /// Compares the MD5s of an item with its last synced MD5s. If there is a last-synced state but no entry, both sides
     /// have created the item since the last sync, or it changed before its entry was stored. A difference is then a
     /// conflict.
-    pub(crate) fn changes_since_last_sync(&self, entry: Option<(Md5, Md5)>, ours: Md5, theirs: Option<Md5>) -> Drift {
+    pub(crate) fn changes_since_last_sync(
+        &self,
+        entry: Option<(Md5, Md5)>,
+        ours: Md5,
+        theirs: Option<Md5>,
+    ) -> Drift {
         match entry {
             None if self.exists() && theirs.is_some_and(|theirs| theirs != ours) => Drift::Conflict,
             _ => Drift::from_md5s(ours, theirs, entry),
@@ -111,7 +118,8 @@ impl LastSyncedState {
     /// Records that both sides now have this MD5, or that neither has the item.
     pub(crate) fn update(&mut self, about: SyncKey, md5: Option<Md5>) {
         if !self.foreign_keys.contains(&about) {
-            self.updates.insert(about, md5.map(LastSyncedMd5Pair::with_same_md5));
+            self.updates
+                .insert(about, md5.map(LastSyncedMd5Pair::with_same_md5));
         }
     }
 

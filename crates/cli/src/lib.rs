@@ -5,7 +5,6 @@
 //! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
 //! `output`, the `confirm` prompts, and the `exit` codes.
 
-mod error_hints;
 mod ai;
 mod arguments;
 mod backup;
@@ -17,13 +16,14 @@ mod config;
 mod confirm;
 mod context;
 mod dev;
+mod error_hints;
 mod exit;
 mod export;
 mod follow;
 mod health;
-mod typo_hints;
 mod import;
 pub mod invocation;
+mod last_synced;
 mod limit;
 mod machine;
 mod manual;
@@ -35,7 +35,7 @@ mod recover;
 mod release;
 mod server_selection;
 mod service;
-mod last_synced;
+mod typo_hints;
 mod users;
 mod watch;
 mod webhook;
@@ -44,7 +44,7 @@ use std::path::Path;
 use std::process::ExitCode;
 
 pub use self::arguments::summary::commands_markdown;
-use self::arguments::{Action, Command, ArgumentsError};
+use self::arguments::{Action, ArgumentsError, Command};
 use self::context::Context;
 pub use self::dev::{DevServer, ShutdownTriggers};
 use self::exit::fail;
@@ -196,7 +196,12 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Machine(command) => machine::run(&command, settings).await,
         Command::Namespace(command) => namespace::run(&command, settings).await,
         Command::Mcp(command) => {
-            Box::pin(ai::run_mcp_or_agent_command(ai::AiEntryKind::Mcp, &command, settings)).await
+            Box::pin(ai::run_mcp_or_agent_command(
+                ai::AiEntryKind::Mcp,
+                &command,
+                settings,
+            ))
+            .await
         }
         Command::Agent(command) => {
             Box::pin(ai::run_mcp_or_agent_command(

@@ -3,9 +3,9 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::error_hints::replace_propose_hint;
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
+use crate::error_hints::replace_propose_hint;
 use crate::output::{field_or_empty, format_count, warn};
 use crate::{CommandResult, Context, Failure, Output};
 use domain::proposal::AI_GROUPS;

@@ -118,7 +118,10 @@ async fn deregister(
         Err(error) => return Err(error.into()),
     }
     context.confirm_write(&format!("deregister {address} from {service}"))?;
-    context.client.deregister_persistent(service_key(name), wanted).await?;
+    context
+        .client
+        .deregister_persistent(service_key(name), wanted)
+        .await?;
     Ok(Output::success(
         context.json,
         format!("deregistered {address} from {service}"),

@@ -121,7 +121,10 @@ pub(crate) async fn check_group_of_service(client: &mut Client, (namespace, grou
 }
 
 /// Warns if an approval rule for this group and Data ID matches no config. Either may be empty, or a pattern.
-pub(crate) async fn warn_if_rule_matches_nothing(client: &mut Client, (namespace, group, data_id): ResourceKey<'_>) {
+pub(crate) async fn warn_if_rule_matches_nothing(
+    client: &mut Client,
+    (namespace, group, data_id): ResourceKey<'_>,
+) {
     if client
         .find_configs(namespace, group, data_id)
         .await

@@ -114,8 +114,11 @@ fn run(
                 _ => serde_json::from_str::<Value>(line),
             };
             let rows: Result<Vec<_>, _> = lines.iter().map(row).collect();
-            let rows =
-                rows.map_err(|error| Failure::Failed(format!("the node sent an invalid list of users, roles or permissions: {error}")))?;
+            let rows = rows.map_err(|error| {
+                Failure::Failed(format!(
+                    "the node sent an invalid list of users, roles or permissions: {error}"
+                ))
+            })?;
             Ok(Output::json(&rows))
         }
         Some(LocalResponse::Done(mut lines)) => {

@@ -8,7 +8,9 @@ use serde_json::json;
 use crate::config::unified_diff;
 use crate::output::sanitize_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, ResourceKey, WatchConnection};
+use client::{
+    ChangeNotification, Client, ClientError, ConnectionModule, Instance, ResourceKey, WatchConnection,
+};
 use domain::model::address;
 use domain::model::{Md5, format_date_time};
 use engine::{clock, terminal};
@@ -104,7 +106,11 @@ fn format_current_time() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn watch_config(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_config(
+    context: Context,
+    key: ResourceKey<'_>,
+    count: Option<u64>,
+) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -168,7 +174,11 @@ impl WatchTarget for WatchState<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn watch_service(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_service(
+    context: Context,
+    key: ResourceKey<'_>,
+    count: Option<u64>,
+) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 

@@ -4,7 +4,7 @@ use http::Method;
 use serde_json::json;
 
 use crate::arguments::server::ConnectionArgs;
-use crate::arguments::webhook::{WebhookOptions, WebhookCommand};
+use crate::arguments::webhook::{WebhookCommand, WebhookOptions};
 use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::settings::Settings;

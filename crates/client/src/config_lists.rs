@@ -8,7 +8,9 @@ use serde_json::Value;
 use smol_str::SmolStr;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
+use super::{
+    Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
+};
 use domain::model::{Md5, Md5Hex};
 
 /// Number of rows per page.
@@ -65,7 +67,9 @@ impl From<CompactListRow> for ListedConfig {
     }
 }
 
-fn deserialize_md5<'de, D: Deserializer<'de>>(deserializer: D) -> std::result::Result<Option<Md5Hex>, D::Error> {
+fn deserialize_md5<'de, D: Deserializer<'de>>(
+    deserializer: D,
+) -> std::result::Result<Option<Md5Hex>, D::Error> {
     <&str>::deserialize(deserializer).map(parse_md5_hex)
 }
 

@@ -7,8 +7,8 @@ use serde_json::Value;
 use super::limits::DataKeyTransport;
 use super::transport::ApiRequest;
 use super::{
-    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, ResourceKey, Result, first_field_as_string,
-    is_cipher_data_id,
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, ResourceKey, Result,
+    first_field_as_string, is_cipher_data_id,
 };
 use domain::model::Md5;
 
@@ -83,7 +83,9 @@ pub struct NewConfig<'a> {
     pub condition: Condition<'a>,
 }
 
-pub(super) fn v3_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v3_config_params<'a>(
+    (namespace, group, data_id): ResourceKey<'a>,
+) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -91,7 +93,9 @@ pub(super) fn v3_config_params<'a>((namespace, group, data_id): ResourceKey<'a>)
     ]
 }
 
-pub(super) fn v1_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v1_config_params<'a>(
+    (namespace, group, data_id): ResourceKey<'a>,
+) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty ID for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]

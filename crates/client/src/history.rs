@@ -9,7 +9,9 @@ use serde::Serialize;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
+use super::{
+    Attributes, Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total,
+};
 
 /// Number of rows per page.
 const HISTORY_PAGE_SIZE: usize = 100;
@@ -76,7 +78,11 @@ impl Client {
     ///
     /// # Errors
     /// The version does not exist or belongs to a gray release, or the server rejects the request or does not respond.
-    pub async fn fetch_history_version(&mut self, key: ResourceKey<'_>, number: u64) -> Result<(String, Attributes)> {
+    pub async fn fetch_history_version(
+        &mut self,
+        key: ResourceKey<'_>,
+        number: u64,
+    ) -> Result<(String, Attributes)> {
         let row = self.fetch_history_row(key, number).await?;
         if first_field_as_string(&row, &["publishType"]) == "gray" {
             let reason = format!("version {number} belongs to a gray release; view it in the console");

@@ -3,13 +3,14 @@
 //! The client starts with API v3 and falls back to v1 permanently if the server does not support it. [`http`] sends the
 //! requests, and is also used to call other kinds of servers.
 
+mod ai_resources;
 mod atomic_changes;
 mod attributes;
+mod config_lists;
 mod configs;
-mod sdk_reads;
-mod gray_and_auth_lists;
 mod encrypted;
 mod error_responses;
+mod gray_and_auth_lists;
 mod gray_versions;
 #[cfg(feature = "grpc")]
 mod grpc;
@@ -18,14 +19,13 @@ pub mod http;
 mod implicit_namespaces;
 mod limits;
 mod listeners;
-mod config_lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product;
 mod registry_sync;
 mod releases;
-mod ai_resources;
+mod sdk_reads;
 mod service_settings;
 mod services;
 mod transport;
@@ -38,10 +38,10 @@ use tokio::time::Instant;
 
 pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
+pub use self::config_lists::ListedConfig;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::sdk_reads::SdkConfigRead;
-pub use self::gray_and_auth_lists::{AuthListKind, RemoteGrayVersion};
 pub use self::encrypted::is_cipher_data_id;
+pub use self::gray_and_auth_lists::{AuthListKind, RemoteGrayVersion};
 pub use self::gray_versions::GrayReleaseTarget;
 pub use self::history::Version;
 use self::http::HttpError;
@@ -49,13 +49,13 @@ pub use self::http::TlsFiles;
 pub use self::implicit_namespaces::ImplicitNamespaces;
 pub use self::limits::{DATA_KEYS_UNSUPPORTED, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
-pub use self::config_lists::ListedConfig;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
-pub use self::registry_sync::{NamespaceServices, ConnectedApplication, FullInstance};
+pub use self::registry_sync::{ConnectedApplication, FullInstance, NamespaceServices};
 pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
+pub use self::sdk_reads::SdkConfigRead;
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
@@ -308,7 +308,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn request_streamed(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
+    pub async fn request_streamed(
+        &mut self,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<StreamedResponse> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
@@ -356,7 +360,11 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::request_extension`].
-    pub async fn fetch_all_extension_pages(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
+    pub async fn fetch_all_extension_pages(
+        &mut self,
+        path: &str,
+        params: &[(&str, &str)],
+    ) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, ResourceKey, Product, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, Product, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of services per page. The response includes their instances.
 const SERVICES_PER_PAGE: usize = 200;
@@ -293,7 +293,10 @@ impl Client {
     }
 
     /// Fetches the instances of one service, for servers whose service lists do not include instances.
-    async fn instances_of_service(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<Value>> {
+    async fn instances_of_service(
+        &mut self,
+        (namespace, group, name): ResourceKey<'_>,
+    ) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
             ("groupName", group),
@@ -333,7 +336,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn probe_service_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
+    pub async fn probe_service_ephemeral(
+        &mut self,
+        namespace: &str,
+        one: &FullInstance,
+    ) -> Result<Option<bool>> {
         let params = [
             ("namespaceId", namespace),
             ("serviceName", &one.grouped_service_name()),
@@ -537,7 +544,10 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn service_subscribers(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<String>> {
+    pub async fn service_subscribers(
+        &mut self,
+        (namespace, group, name): ResourceKey<'_>,
+    ) -> Result<Vec<String>> {
         let page = [
             ("namespaceId", namespace),
             ("pageNo", "1"),

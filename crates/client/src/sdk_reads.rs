@@ -6,7 +6,7 @@ use http::Method;
 use serde_json::Value;
 
 use super::configs::{v1_config_params, v3_config_params};
-use super::{Client, ClientError, FullInstance, ResourceKey, Product, Result, first_field_as_string};
+use super::{Client, ClientError, FullInstance, Product, ResourceKey, Result, first_field_as_string};
 use domain::model::Md5;
 
 /// A config as an application receives it.
@@ -25,7 +25,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn get_instances_as_sdk(&mut self, key: ResourceKey<'_>, product: Product) -> Result<Vec<FullInstance>> {
+    pub async fn get_instances_as_sdk(
+        &mut self,
+        key: ResourceKey<'_>,
+        product: Product,
+    ) -> Result<Vec<FullInstance>> {
         let (namespace, group, name) = key;
         let grouped = format!("{group}@@{name}");
         let params = [("namespaceId", namespace), ("serviceName", &grouped)];

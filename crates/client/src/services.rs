@@ -250,7 +250,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn deregister_persistent(&mut self, key: ResourceKey<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
+    pub async fn deregister_persistent(
+        &mut self,
+        key: ResourceKey<'_>,
+        Address { ip, port }: Address<'_>,
+    ) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there
             .iter()

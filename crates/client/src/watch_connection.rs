@@ -309,7 +309,10 @@ impl RequestSender {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_service(&mut self, (namespace, group, service): ResourceKey<'_>) -> Result<Vec<Instance>> {
+    pub async fn watch_service(
+        &mut self,
+        (namespace, group, service): ResourceKey<'_>,
+    ) -> Result<Vec<Instance>> {
         let asked = SubscribeServiceRequest {
             namespace: namespace.into(),
             group_name: group.into(),

@@ -77,7 +77,11 @@ async fn connection_is_reused_and_replaced_when_closed() {
     let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
+            client
+                .send_and_read(get_request("/v1"))
+                .await
+                .expect("an answer")
+                .body(),
             "hello"
         );
     }
@@ -88,7 +92,11 @@ async fn connection_is_reused_and_replaced_when_closed() {
     let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
+            client
+                .send_and_read(get_request("/v1"))
+                .await
+                .expect("an answer")
+                .body(),
             "hello"
         );
         tokio::task::yield_now().await;

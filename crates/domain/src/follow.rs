@@ -29,6 +29,7 @@ mod address;
 mod consistency;
 mod dubbo_mapping;
 mod instance_merge;
+mod last_synced;
 mod local_mirrors;
 mod new_name_search;
 mod persistent_instances;
@@ -37,7 +38,6 @@ mod poll_interval;
 mod remote_mirrors;
 mod removals;
 mod service;
-mod last_synced;
 mod task;
 mod three_way_merge;
 
@@ -48,6 +48,7 @@ pub use address::{
 };
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
+pub use last_synced::{LastSyncedEntry, RegistryId, matching_registries};
 pub use new_name_search::NewNameSearch;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
@@ -57,12 +58,13 @@ pub use poll_interval::pause_after_comparison;
 pub use remote_mirrors::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
-pub use last_synced::{RegistryId, LastSyncedEntry, matching_registries};
 pub use task::{
     SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,
 };
-pub use three_way_merge::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
+pub use three_way_merge::{
+    LOCAL_ONLY_REASON, LastSyncedMd5Pair, Side, SyncStep, compare, compare_read_only, is_conflict,
+};
 
 #[cfg(test)]
 mod tests;

@@ -4,19 +4,19 @@
 //! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
 
 mod audit_action;
+mod audit_subject;
 mod copy_policy;
 pub mod document;
 mod markdown_tables;
-mod audit_subject;
 pub(crate) mod tables;
 
 use serde::{Deserialize, Serialize};
 use storage::Table;
 
 pub use audit_action::Action;
+pub use audit_subject::AuditSubject;
 pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
 pub use markdown_tables::{kinds_markdown, limits_markdown};
-pub use audit_subject::AuditSubject;
 
 use crate::access;
 use crate::ai::{agent, mcp, resource};

@@ -17,7 +17,6 @@
 //! test can simulate many nodes in one loop.
 
 mod bucket;
-pub(crate) mod injected_bugs;
 mod changes;
 mod checker;
 mod cross_cluster;
@@ -25,10 +24,12 @@ mod dns;
 mod expiry;
 mod grpc_deregister;
 mod health;
+pub(crate) mod injected_bugs;
 mod instance;
 mod local_record_keys;
 mod local_records;
 mod memory;
+mod mirrored_instances;
 mod operator_settings;
 mod publishers;
 mod reconnecting_clients;
@@ -38,9 +39,8 @@ mod replica;
 mod replicated_state;
 mod service;
 mod service_table;
-mod timestamp;
-mod mirrored_instances;
 mod timer_wheel;
+mod timestamp;
 mod view;
 
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
@@ -53,6 +53,9 @@ pub use health::HealthDetails;
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };
+pub use mirrored_instances::LocalInstances;
+#[cfg(test)]
+pub(crate) use mirrored_instances::merge_with_mirrored_instance;
 pub use operator_settings::{
     ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
@@ -63,9 +66,6 @@ pub use replica::{Batch, BatchRejected, Delta, ReplicaRemovalProgress};
 pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
 pub use timestamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
-pub use mirrored_instances::LocalInstances;
-#[cfg(test)]
-pub(crate) use mirrored_instances::merge_with_mirrored_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

@@ -55,8 +55,8 @@ pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_ind
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
-    IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
-    ProposalEdit, REMOVE_BATCH_MAX, HistoryRetentionBoundary,
+    HistoryRetentionBoundary, IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX,
+    NAMING_SWITCH_BYTES_MAX, NamingCommand, ProposalEdit, REMOVE_BATCH_MAX,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
@@ -293,7 +293,8 @@ impl State {
         self.locks = loaded.locks;
         self.trim_from = apply::TrimCursor::default();
         let point = DigestAtIndex::new(self.applied, self.digest);
-        self.reader.replace_in_memory_state(loaded.view, point, self.level);
+        self.reader
+            .replace_in_memory_state(loaded.view, point, self.level);
         Ok(())
     }
 }
@@ -337,7 +338,10 @@ impl LoadedState {
             .transpose()?;
         let sessions = LoadedState::read_sessions(tables)?;
         let audit = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
-        let audit = audit.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default();
+        let audit = audit
+            .map(row_codec::audit::read_row_range)
+            .transpose()?
+            .unwrap_or_default();
         let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_feature_level(level);
@@ -387,7 +391,10 @@ impl LoadedState {
 
     fn naming_digest(tables: &Tables) -> Result<Digest, OpenError> {
         let mut digest = Digest::default();
-        for table in row_codec::naming::TABLES.into_iter().chain(row_codec::follow::TABLES) {
+        for table in row_codec::naming::TABLES
+            .into_iter()
+            .chain(row_codec::follow::TABLES)
+        {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);

@@ -28,9 +28,9 @@
     deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
 )]
 
-mod clone_detection;
 mod calls;
 mod client;
+mod clone_detection;
 mod dial;
 mod dial_hints;
 mod divergence;
@@ -54,11 +54,11 @@ mod wire;
 
 pub use self::client::{CallError, PeerClient};
 pub use self::identity::{CallerKind, ExpectedPeer, Identity, LocalIdentity, PeerIdentity};
-pub use clone_detection::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use calls::{
     Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodeDescription,
     StatusReport,
 };
+pub use clone_detection::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use dial::{Credentials, DialError};
 pub use divergence::Divergence;
 pub use handshake::HandshakeError;
@@ -80,7 +80,7 @@ pub use server::{
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
-pub use wire::{DecodeError, EncodeError, estimated_size_bytes, decode, encode};
+pub use wire::{DecodeError, EncodeError, decode, encode, estimated_size_bytes};
 
 #[cfg(test)]
 mod tests;

@@ -24,13 +24,13 @@
 //! among several records of an instance (`naming`).
 
 pub mod forward;
+mod naming_loader;
 mod network;
 mod node;
 mod oversized_services;
 mod record_file;
 mod response_cache;
 mod responses;
-mod naming_loader;
 mod watermark;
 pub mod wire;
 

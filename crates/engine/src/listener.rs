@@ -49,8 +49,8 @@ use tokio::sync::{OwnedSemaphorePermit, Semaphore};
 use tokio::time::{sleep, timeout};
 use tracing::{debug, warn};
 
-use self::connection_handle::{ConnectionCommand, ConnectionStream};
 pub use self::coalescing_waker::coalesce_wakeups;
+use self::connection_handle::{ConnectionCommand, ConnectionStream};
 pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
 use self::corked_stream::CorkedStream;
@@ -60,7 +60,7 @@ use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
 use crate::metrics::{GrpcMetrics, process};
-use crate::open_files::{FileDescriptorPermit, FileDescriptorBudget, Protocol};
+use crate::open_files::{FileDescriptorBudget, FileDescriptorPermit, Protocol};
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
 
@@ -592,7 +592,11 @@ impl ListenerState {
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_connection_failure(line.remote, "gRPC connection was closed before its first request", &error);
+                self.log_connection_failure(
+                    line.remote,
+                    "gRPC connection was closed before its first request",
+                    &error,
+                );
             }
             Err(_) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);

@@ -15,7 +15,7 @@ mod render;
 
 pub use dns::{DnsMetrics, DnsOutcome};
 pub use grpc::{GrpcMetrics, PushOutcomeCounters};
-pub use histogram::{HistogramSnapshot, Histogram};
+pub use histogram::{Histogram, HistogramSnapshot};
 pub use http::HttpMetrics;
 pub use push::{ConfigPushMetrics, NamingPushMetrics, PushStatistics};
 pub use render::{Label, MetricsWriter};

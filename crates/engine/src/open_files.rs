@@ -125,7 +125,10 @@ impl Drop for FileDescriptorPermit {
 mod tests {
     use super::*;
 
-    fn acquire_all_permits(files: &Arc<FileDescriptorBudget>, protocol: Protocol) -> Vec<FileDescriptorPermit> {
+    fn acquire_all_permits(
+        files: &Arc<FileDescriptorBudget>,
+        protocol: Protocol,
+    ) -> Vec<FileDescriptorPermit> {
         std::iter::from_fn(|| files.try_acquire(protocol)).collect()
     }
 

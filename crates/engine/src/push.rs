@@ -29,6 +29,7 @@ mod config;
 mod config_watcher;
 mod dirty_set;
 mod fuzzy;
+mod in_flight;
 mod listeners;
 mod naming;
 mod new_clients;
@@ -36,25 +37,24 @@ mod outbox;
 mod pacing;
 mod patterns;
 mod renotify;
-mod in_flight;
 mod subscription_storm;
 mod udp;
 mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
-pub use dirty_set::{DirtySet, ItemSelection, DirtyItems};
+pub use dirty_set::{DirtyItems, DirtySet, ItemSelection};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
-pub use listeners::{WatchIndex, Slot, WATCH_BYTES, WatchedName, WatcherId};
+pub use in_flight::InFlightPushes;
+pub use listeners::{Slot, WATCH_BYTES, WatchIndex, WatchedName, WatcherId};
 pub use naming::{
-    NamingClientInfo, NamingPush, ClientSubscriptions, NamingWatcher, TooManySubscriptions, WatcherTask,
+    ClientSubscriptions, NamingClientInfo, NamingPush, NamingWatcher, TooManySubscriptions, WatcherTask,
 };
 pub use new_clients::ClientWithoutListeners;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
-pub use in_flight::InFlightPushes;
 pub use subscription_storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use watch::ClientConfigWatches;

@@ -9,10 +9,10 @@
 //!
 //! All files are read by [`Reloadable`], which keeps the previous value while new files are invalid.
 
+mod fallback_copies;
 mod key_pair;
 pub mod peer;
 mod reloadable;
-mod fallback_copies;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -183,7 +183,11 @@ impl Tls {
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
-            configs: ArcSwap::from_pointee(RustlsConfigs::from_certificates(pair.get(), authorities, protocol)?),
+            configs: ArcSwap::from_pointee(RustlsConfigs::from_certificates(
+                pair.get(),
+                authorities,
+                protocol,
+            )?),
             files,
             protocol,
             pair,

@@ -7,7 +7,9 @@ use serde::{Deserialize, Serialize};
 
 use crate::item::{Instance, Item, Name};
 use crate::report::{ItemImportResult, Outcome};
-use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, instance_md5, matching_registries};
+use domain::follow::{
+    LastSyncedEntry, LastSyncedMd5Pair, RegistryId, SyncKey, instance_md5, matching_registries,
+};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 
 /// The route that reads and writes the last-synced MD5s of configs and instances.
@@ -259,7 +261,8 @@ mod tests {
             instance_sync_key(&name, "::1", 80, "c"),
         ] {
             let md5s = LastSyncedMd5Pair::with_same_md5(Md5::of(b"a"));
-            let json = serde_json::to_string(&LastSyncedJson::new(&key, Some(md5s), registry)).expect("it is JSON");
+            let json =
+                serde_json::to_string(&LastSyncedJson::new(&key, Some(md5s), registry)).expect("it is JSON");
             let row: LastSyncedJson = serde_json::from_str(&json).expect("it is a row");
             assert_eq!(
                 row.parse(),

@@ -3,16 +3,16 @@
 pub mod archive;
 pub mod batcher;
 pub mod item;
+pub mod last_synced;
 pub mod live_server;
 #[cfg(feature = "mysql")]
 pub mod mysql;
 pub mod notice;
 pub mod r_nacos;
+pub mod remote_writes;
 pub mod report;
 pub mod skipped_data;
 pub mod source;
-pub mod last_synced;
-pub mod remote_writes;
 
 #[cfg(test)]
 use watchdog as _;

@@ -227,7 +227,8 @@ impl ServerReader<'_> {
                         SourceProduct::Nacos => error.to_string(),
                         SourceProduct::RNacos => {
                             "the r-nacos API does not provide this data; import a file exported from the \
-                             r-nacos console".to_owned()
+                             r-nacos console"
+                                .to_owned()
                         }
                     };
                     self.emit(SkippedItem::skip_event(what, reason)).await?;
@@ -245,7 +246,9 @@ impl ServerReader<'_> {
     async fn report_skipped_data(&mut self, namespace: &str) -> Result<()> {
         if self.is_rnacos {
             let id = item::namespace_or_public(namespace);
-            for left in skipped_data::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
+            for left in
+                skipped_data::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await?
+            {
                 self.emit(SourceEvent::Skipped(left)).await?;
             }
         }
@@ -296,7 +299,10 @@ impl ServerReader<'_> {
                     "config history",
                     "the source's API returns only one version per request",
                 ),
-                (UNLISTED_GRAY_VERSIONS, "these gray versions are not listed by the source's API"),
+                (
+                    UNLISTED_GRAY_VERSIONS,
+                    "these gray versions are not listed by the source's API",
+                ),
             ][..],
             SourceProduct::RNacos => &[
                 (

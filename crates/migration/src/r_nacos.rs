@@ -5,6 +5,7 @@
 mod accounts;
 mod backup;
 mod data_dir;
+mod export_file;
 mod file;
 mod grants;
 mod messages;
@@ -13,16 +14,15 @@ mod replay;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 mod tarball;
-mod export_file;
 mod writer;
 
 pub use self::backup::fetch_backup;
 pub use self::data_dir::read_data_dir;
+pub use self::export_file::{MAGIC, read_export_file};
 pub use self::file::read_file;
 pub use self::messages::read_frames;
 pub use self::records::RecordConverter;
-pub use self::export_file::{MAGIC, read_export_file};
-pub use self::writer::{ItemWriteResult, ExportFileWriter};
+pub use self::writer::{ExportFileWriter, ItemWriteResult};
 
 /// Why a prompt or a skill is not exported.
 pub const PROMPTS_AND_SKILLS_UNSUPPORTED: &str = "r-nacos does not support prompts or skills";

@@ -67,7 +67,10 @@ pub(crate) async fn namespace_counts(
 
 /// The cluster-wide kinds of data that an import or export skips.
 pub fn skipped_cluster_data(copier: CopyOperation) -> SkippedItem {
-    let names: Vec<_> = copier.skipped_cluster_scoped_kinds().map(StoredKind::name).collect();
+    let names: Vec<_> = copier
+        .skipped_cluster_scoped_kinds()
+        .map(StoredKind::name)
+        .collect();
     skipped_item(
         names.join(", "),
         "cluster-specific settings are not copied; configure them again in the target".to_owned(),

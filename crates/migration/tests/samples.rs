@@ -10,7 +10,7 @@ use std::process::Command;
 use domain::model::{ConfigType, Md5};
 use migration::archive::read_archive;
 use migration::item::{Config, Instance, Item, Name, SkippedItem, SourceEvent};
-use migration::r_nacos::{read_data_dir, read_file, read_export_file};
+use migration::r_nacos::{read_data_dir, read_export_file, read_file};
 use migration::source::ItemCallback;
 use serde_json::Value;
 use tempfile::TempDir;
@@ -257,10 +257,7 @@ fn wrong_file_format_is_reported() {
     };
     assert!(refused(b"PK\x03\x04").contains("rnacos import zip"));
     for other in [&b""[..], b"naco", b"SQLite f", b"a: 1\n"] {
-        assert!(
-            refused(other).contains("not an r-nacos export file"),
-            "{other:?}"
-        );
+        assert!(refused(other).contains("not an r-nacos export file"), "{other:?}");
     }
 
     // Archives with no data directory, with two, and with an incomplete one.

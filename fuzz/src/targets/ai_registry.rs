@@ -88,7 +88,10 @@ fn check_invariants(resource: &Resource, stored: &BTreeSet<Box<str>>) {
     assert!(drafts.count() <= 1);
     let number = |version: &str| Version::parse(version).expect("a version");
     let greatest = resource.online_versions().map(|one| number(&one.version)).max();
-    assert_eq!(resource.latest_version().map(|one| number(&one.version)), greatest);
+    assert_eq!(
+        resource.latest_version().map(|one| number(&one.version)),
+        greatest
+    );
     for version in resource.labels.values() {
         let state = resource.version(version).map(|one| one.state);
         assert!(

@@ -16,8 +16,8 @@ use domain::lock::{Kind, LockEdit, LockKey, LockRequester};
 use domain::model::{ConfigKey, ConfigType, Md5, NamespaceId, OperationId};
 use domain::namespace::NamespaceData;
 use domain::state::{
-    BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, NamingCommand, REMOVE_BATCH_MAX,
-    HistoryRetentionBoundary,
+    BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope, HistoryRetentionBoundary,
+    NamingCommand, REMOVE_BATCH_MAX,
 };
 use raft::{Boot, Incarnation, NodeId};
 

@@ -251,7 +251,10 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
             "seed-unknown-fields".to_owned(),
             [b"\x08\x05\x4a\x02hi\x7b\x7c".as_slice(), &query[5..]].concat(),
         ),
-        ("seed-http".to_owned(), encode_frame(b"GET / HTTP/1.1\r\n\r\n").to_vec()),
+        (
+            "seed-http".to_owned(),
+            encode_frame(b"GET / HTTP/1.1\r\n\r\n").to_vec(),
+        ),
     ];
     for (name, text) in texts {
         seeds.push((format!("seed-text-{name}"), text.as_bytes().to_vec()));

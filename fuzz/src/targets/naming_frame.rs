@@ -33,7 +33,10 @@ pub fn check(data: &[u8]) {
     }
     let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward_frame(frame));
     if let Ok(Some(forward)) = forward {
-        assert_eq!(decode_forward_frame(encode_forward_frame(&forward)), Ok(Some(forward)));
+        assert_eq!(
+            decode_forward_frame(encode_forward_frame(&forward)),
+            Ok(Some(forward))
+        );
     }
 }
 

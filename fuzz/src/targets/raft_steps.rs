@@ -22,7 +22,8 @@ use raft::{
 
 use crate::input::FuzzInput;
 use crate::messages::{
-    ReceiverState, arbitrary_membership, arbitrary_message, node_incarnation, build_member, membership_with_voters,
+    ReceiverState, arbitrary_membership, arbitrary_message, build_member, membership_with_voters,
+    node_incarnation,
 };
 use crate::mutate::SplitMix64;
 

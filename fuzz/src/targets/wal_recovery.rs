@@ -23,7 +23,7 @@ use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterE
 
 use crate::damage::FileCorruption;
 use crate::input::FuzzInput;
-use crate::messages::{node_incarnation, membership_with_voters};
+use crate::messages::{membership_with_voters, node_incarnation};
 
 const CLUSTER: ClusterId = ClusterId(0xc1);
 const ROWS_TABLE: Table = Table(1);

@@ -431,9 +431,19 @@ mod tests {
 
     #[test]
     fn reads_are_monotonic() {
-        let back = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(2, 3, 4), read_operation(1, 5, 6)];
+        let back = [
+            write_operation(1, 0, 1),
+            write_operation(2, 2, 9),
+            read_operation(2, 3, 4),
+            read_operation(1, 5, 6),
+        ];
         assert!(matches!(check_operations(&back), CheckResult::Violation(_)));
-        let forth = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(1, 3, 4), read_operation(2, 5, 6)];
+        let forth = [
+            write_operation(1, 0, 1),
+            write_operation(2, 2, 9),
+            read_operation(1, 3, 4),
+            read_operation(2, 5, 6),
+        ];
         assert_eq!(check_operations(&forth), CheckResult::Linearizable);
     }
 
@@ -441,7 +451,12 @@ mod tests {
     fn unknown_write_applies_at_most_once_after_invocation() {
         let unknown = |from, to| build_operation(Action::Write(7), OperationResult::Unknown, from, to);
         assert_eq!(
-            check_operations(&[unknown(0, 1), write_operation(1, 2, 3), read_operation(1, 4, 5), read_operation(7, 6, 8)]),
+            check_operations(&[
+                unknown(0, 1),
+                write_operation(1, 2, 3),
+                read_operation(1, 4, 5),
+                read_operation(7, 6, 8)
+            ]),
             CheckResult::Linearizable
         );
         assert_eq!(

@@ -143,7 +143,10 @@ impl Listeners {
             let notes = notes.lock().unwrap_or_else(PoisonError::into_inner);
             notes.errors.iter().for_each(|wrong| report.add_violation(wrong));
         }
-        report.add_measurement("change notifications received by listeners", self.notification_count());
+        report.add_measurement(
+            "change notifications received by listeners",
+            self.notification_count(),
+        );
         report.add_measurement(
             "time until all listeners had the final values",
             format!("{} ms", started.elapsed().as_millis()),
@@ -203,7 +206,9 @@ impl Listener {
         for id in reported {
             match (0..self.registers.used_count()).find(|key| data_id(*key) == id) {
                 Some(key) => self.read(node, key, polled).await,
-                None => self.record_error(format!("unexpected notification for config {id}, which is not being listened to")),
+                None => self.record_error(format!(
+                    "unexpected notification for config {id}, which is not being listened to"
+                )),
             }
         }
         true

@@ -14,7 +14,7 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::case::{FaultCase, Corruption, EACCES, Fault};
+use super::case::{Corruption, EACCES, Fault, FaultCase};
 use super::sample::ExpectedResponse;
 use crate::api::{Outcome, Reply};
 use crate::data_dir_image::is_quarantined_wal_tail;

@@ -11,8 +11,10 @@ use std::time::Duration;
 use loadtest::process::Program;
 use tokio::time::{Instant, sleep};
 
-use super::case::{self, FaultCase, Fault};
-use super::checker::{self, InspectCommandResult, ObservedBehavior, ProcessOutcome, ServedData, StartAttempt};
+use super::case::{self, Fault, FaultCase};
+use super::checker::{
+    self, InspectCommandResult, ObservedBehavior, ProcessOutcome, ServedData, StartAttempt,
+};
 use super::sample::{ExpectedResponse, SampleDataDirs};
 use crate::api::{Client, Outcome, Reply};
 use crate::data_dir_image::{self, DataDirImage, FileContent, ignore_not_found, is_sst_file};
@@ -175,7 +177,11 @@ impl CaseRunner {
 
     /// Restarts the node until it keeps running. A single node is then restarted once more, since it must continue to
     /// serve.
-    async fn run_corruption(&mut self, image: &DataDirImage, path: &Path) -> anyhow::Result<ObservedBehavior> {
+    async fn run_corruption(
+        &mut self,
+        image: &DataDirImage,
+        path: &Path,
+    ) -> anyhow::Result<ObservedBehavior> {
         let is_lone = self.others.is_empty();
         let table = image
             .files
@@ -237,7 +243,11 @@ impl CaseRunner {
     }
 
     /// Runs `rnacos recover inspect` on the corrupt directory.
-    async fn run_recover_inspect(&self, image: &DataDirImage, path: &Path) -> anyhow::Result<InspectCommandResult> {
+    async fn run_recover_inspect(
+        &self,
+        image: &DataDirImage,
+        path: &Path,
+    ) -> anyhow::Result<InspectCommandResult> {
         image.write(self.data_dir())?;
         let spec = &self.node.spec;
         let program = Program {

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::data_dir_image::{self, DataDirImage, is_wal_file, is_sst_file};
+use crate::data_dir_image::{self, DataDirImage, is_sst_file, is_wal_file};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
@@ -122,14 +122,24 @@ impl SampleDataDirs {
             cluster.restart_and_resume_all(START_TIMEOUT).await?;
             client = Client::new(spec.address(), START_TIMEOUT);
             for number in 0..CONFIG_COUNT {
-                publish(&mut client, &data_id(number), &format!("{round} text of {number}")).await?;
+                publish(
+                    &mut client,
+                    &data_id(number),
+                    &format!("{round} text of {number}"),
+                )
+                .await?;
             }
         }
         let is_cut = matches!(shape, SampleKind::LoneCut | SampleKind::MemberCut);
         if is_cut {
             write_until_compacted(&mut client, &spec.data).await?;
         }
-        publish(&mut client, &data_id(CONFIG_COUNT), "content of a config that will be deleted").await?;
+        publish(
+            &mut client,
+            &data_id(CONFIG_COUNT),
+            "content of a config that will be deleted",
+        )
+        .await?;
         let removed = client.remove(&data_id(CONFIG_COUNT)).await;
         anyhow::ensure!(removed.is_success(), "failed to delete a config: {removed:?}");
         cluster.wait_until_converged(HEAL_TIMEOUT).await?;

@@ -12,10 +12,10 @@ use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::write_tracker::{TrackedItem, to_write_outcome};
-use super::runner::{NodeUnderTest, ConditionTest};
+use super::runner::{ConditionTest, NodeUnderTest};
 use super::session::Session;
 use super::testbed::Testbed;
+use super::write_tracker::{TrackedItem, to_write_outcome};
 use crate::api::GROUP;
 
 /// The namespace from which configs are promoted.
@@ -205,7 +205,10 @@ pub(super) async fn check_commands(trial: &ConditionTest, bed: &Testbed, target:
 async fn check_pull_and_backup(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
     let (admin, is_required) = (&target.admin, target.state != ReplicaState::Starting);
     let judge = |content: String, output: String| {
-        let (content, values) = (Some(content), trial.ledger.possible_values(&TrackedItem::config(CHANGED_CONFIG)));
+        let (content, values) = (
+            Some(content),
+            trial.ledger.possible_values(&TrackedItem::config(CHANGED_CONFIG)),
+        );
         let has_warned = output.contains("stale") || output.contains("newer data");
         anyhow::ensure!(
             values.is_current(&content) || (has_warned && values.is_current_or_stale(&content)),

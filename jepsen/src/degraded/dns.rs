@@ -8,10 +8,10 @@ use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 use super::condition::ReplicaState;
-use super::write_tracker::{TrackedItem, to_write_outcome};
-use super::runner::{NodeUnderTest, ConditionTest};
+use super::runner::{ConditionTest, NodeUnderTest};
 use super::session::Session;
 use super::testbed::DNS_PORT;
+use super::write_tracker::{TrackedItem, to_write_outcome};
 
 /// Services with a persistent instance registered before the fault and during it, respectively.
 const EARLY_SERVICE: &str = "early";

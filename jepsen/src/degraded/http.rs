@@ -4,10 +4,10 @@ use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
-use super::write_tracker::TrackedItem;
-use super::runner::{NodeUnderTest, ConditionTest};
+use super::runner::{ConditionTest, NodeUnderTest};
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;
+use super::write_tracker::TrackedItem;
 use crate::api::{GROUP, Outcome, Reply, md5_hex};
 
 /// A config that is changed from [`OLD_CONTENT`] to [`NEW_CONTENT`] during the fault.
@@ -22,7 +22,11 @@ pub(super) const NEW_CONTENT: &str = "new";
 /// Size of a large write. A node that is low on disk space still accepts smaller log entries.
 const LARGE_BYTES: usize = 80_000;
 
-pub(super) async fn publish_initial_configs(trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn publish_initial_configs(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    admin: &Session,
+) -> anyhow::Result<()> {
     for node in bed.nodes() {
         trial
             .ledger
@@ -58,14 +62,21 @@ pub(super) async fn check_http(trial: &ConditionTest, target: &NodeUnderTest) {
     let (node, admin) = (target.node, &target.admin);
     for key in [CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG] {
         match target.state {
-            ReplicaState::Current => drop(trial.try_operation("read", true, || check_read(trial, target, key)).await),
+            ReplicaState::Current => drop(
+                trial
+                    .try_operation("read", true, || check_read(trial, target, key))
+                    .await,
+            ),
             _ => drop(trial.record_check("read", check_read(trial, target, key).await)),
         }
     }
     trial.record_check("long poll", check_long_poll(trial, target).await);
     let write = async |key: String, content| {
         let write = || trial.ledger.write(admin, &key, content);
-        let is_written = trial.try_operation("write", target.is_writable, write).await.is_some();
+        let is_written = trial
+            .try_operation("write", target.is_writable, write)
+            .await
+            .is_some();
         trial.record_check("write", check_stale_node_rejects_write(target, is_written));
     };
     let register = async || {

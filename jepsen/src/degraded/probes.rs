@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use super::DegradedCondition;
 use super::condition::ReplicaState;
-use super::runner::{NodeUnderTest, ConditionTest};
+use super::runner::{ConditionTest, NodeUnderTest};
 use super::testbed::Testbed;
 use crate::api::Client;
 use crate::node::NodeSpec;
@@ -58,7 +58,11 @@ pub(super) async fn check_health_probes(trial: &ConditionTest, target: &NodeUnde
 }
 
 pub(super) async fn check_cluster_status(trial: &ConditionTest, bed: &Testbed) {
-    let expected = if trial.condition.expects_status_warning() { 4 } else { 0 };
+    let expected = if trial.condition.expects_status_warning() {
+        4
+    } else {
+        0
+    };
     let status = async || {
         let output = bed
             .run_admin_command((bed.affected + 1) % bed.nodes().len(), &["cluster", "status"])

@@ -5,10 +5,10 @@ use futures_util::future::join_all;
 use loadtest::content::SeededRng;
 
 use super::http::NEW_CONTENT;
-use super::write_tracker::TrackedItem;
 use super::runner::ConditionTest;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;
+use super::write_tracker::TrackedItem;
 use crate::api::Outcome;
 
 pub(super) const USER: &str = "bob";

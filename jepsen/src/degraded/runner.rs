@@ -10,12 +10,12 @@ use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::ReplicaState;
-use super::write_tracker::WriteTracker;
 use super::revocation::RevocationCheck;
 use super::scheduled_jobs::ScheduledJobs;
 use super::sdks::Applications;
 use super::session::{ADMIN, Session, retry};
 use super::testbed::{InitialData, Testbed};
+use super::write_tracker::WriteTracker;
 use super::{DegradedCondition, DegradedPlan, commands, dns, http, probes};
 
 /// Time within which an operation must succeed on a node where it should be available.
@@ -151,13 +151,20 @@ pub(super) async fn run(
 }
 
 /// Waits until a node reaches its expected state, and logs in to it.
-async fn wait_for_expected_state(trial: &ConditionTest, bed: &Testbed, node: usize, admin: &Session) -> NodeUnderTest {
+async fn wait_for_expected_state(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    node: usize,
+    admin: &Session,
+) -> NodeUnderTest {
     let (spec, state) = (
         bed.node_spec(node),
         trial.condition.expected_state(node == bed.affected),
     );
     trial
-        .try_operation("the replica state", true, || probes::check_replica_state(spec, state))
+        .try_operation("the replica state", true, || {
+            probes::check_replica_state(spec, state)
+        })
         .await;
     let session = trial
         .try_operation("login", state != ReplicaState::Starting, || {
@@ -175,7 +182,12 @@ async fn wait_for_expected_state(trial: &ConditionTest, bed: &Testbed, node: usi
     }
 }
 
-async fn run_all_checks(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest, applications: &Applications) {
+async fn run_all_checks(
+    trial: &ConditionTest,
+    bed: &Testbed,
+    target: &NodeUnderTest,
+    applications: &Applications,
+) {
     tokio::join!(
         Box::pin(probes::check_health_probes(trial, target)),
         Box::pin(http::check_http(trial, target)),

@@ -8,10 +8,10 @@ use serde_json::{Value, json};
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::write_tracker::{TrackedItem, to_write_outcome};
-use super::runner::{AVAILABILITY_TIMEOUT, NodeUnderTest, ConditionTest};
+use super::runner::{AVAILABILITY_TIMEOUT, ConditionTest, NodeUnderTest};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
+use super::write_tracker::{TrackedItem, to_write_outcome};
 use super::{DegradedPlan, revocation};
 use crate::api::GROUP;
 use crate::sdk::{SDKS, SdkProcess};
@@ -170,7 +170,10 @@ async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk
         };
         let values = trial.ledger.possible_values(&TrackedItem::config(key));
         let is_current = is_served && target.state == ReplicaState::Current;
-        if let Some(found) = trial.try_operation("config read through an SDK", is_current, get).await {
+        if let Some(found) = trial
+            .try_operation("config read through an SDK", is_current, get)
+            .await
+        {
             // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
@@ -190,7 +193,11 @@ async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk
             )
         };
         trial
-            .try_operation("config write through an SDK", is_served && target.is_writable, attempt)
+            .try_operation(
+                "config write through an SDK",
+                is_served && target.is_writable,
+                attempt,
+            )
             .await;
     };
     let keep_instances = async || {

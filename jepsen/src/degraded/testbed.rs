@@ -10,12 +10,12 @@ use anyhow::Context as _;
 use loadtest::content::SeededRng;
 use tokio::time::sleep;
 
-use super::session::{ADMIN, CliOutput, PASSWORD, Session, run_rnacos_command, retry};
+use super::session::{ADMIN, CliOutput, PASSWORD, Session, retry, run_rnacos_command};
 use super::{DegradedCondition, DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::data_dir_image::copy_directory;
+use crate::disk::{Disk, SmallVolume, run_to_completion};
 use crate::node::{Node, NodeSpec};
 
 pub(super) const DNS_PORT: u16 = 5353;
@@ -168,7 +168,11 @@ impl Testbed {
     }
 
     /// Runs a local admin command with the settings of a node.
-    pub(super) async fn run_admin_command(&self, node: usize, arguments: &[&str]) -> anyhow::Result<CliOutput> {
+    pub(super) async fn run_admin_command(
+        &self,
+        node: usize,
+        arguments: &[&str],
+    ) -> anyhow::Result<CliOutput> {
         let mut environment = self.node_spec(node).environment();
         environment.retain(|(name, _)| name.starts_with("RNACOS_"));
         run_rnacos_command(self.node_spec(node), environment, arguments).await

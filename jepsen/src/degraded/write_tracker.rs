@@ -52,7 +52,12 @@ pub(super) struct WriteTracker(Mutex<BTreeMap<TrackedItem, PossibleValues>>);
 
 impl WriteTracker {
     /// Records the outcome of a write. Returns an error unless it was acknowledged.
-    pub(super) fn record(&self, item: TrackedItem, value: Option<&str>, outcome: Outcome<()>) -> anyhow::Result<()> {
+    pub(super) fn record(
+        &self,
+        item: TrackedItem,
+        value: Option<&str>,
+        outcome: Outcome<()>,
+    ) -> anyhow::Result<()> {
         let mut items = self.items();
         let (values, value) = (items.entry(item.clone()).or_default(), value.map(str::to_owned));
         match outcome {
@@ -76,7 +81,11 @@ impl WriteTracker {
         key: &str,
         content: Option<&str>,
     ) -> anyhow::Result<()> {
-        self.record(TrackedItem::config(key), content, session.write(key, content).await)
+        self.record(
+            TrackedItem::config(key),
+            content,
+            session.write(key, content).await,
+        )
     }
 
     pub(super) fn possible_values(&self, item: &TrackedItem) -> PossibleValues {

@@ -8,7 +8,8 @@ use anyhow::Context as _;
 use tokio::time::{Instant, sleep};
 
 use super::{
-    CaseEnvironment, CaseOutcome, ERROR_REPORT_TIMEOUT, missing_keywords, publish_and_get_response, warning_and_error_lines,
+    CaseEnvironment, CaseOutcome, ERROR_REPORT_TIMEOUT, missing_keywords, publish_and_get_response,
+    warning_and_error_lines,
 };
 use crate::api::{Outcome, Reply};
 use crate::cluster::START_TIMEOUT;

@@ -99,7 +99,10 @@ fn write_zeros(path: &Path, bytes: u64) -> anyhow::Result<()> {
 }
 
 /// Publishes repeatedly until the response is as expected. Returns its status and body.
-async fn publish_until_expected_response(node: &Node, wanted: impl Fn(&Reply) -> bool) -> anyhow::Result<(u16, String)> {
+async fn publish_until_expected_response(
+    node: &Node,
+    wanted: impl Fn(&Reply) -> bool,
+) -> anyhow::Result<(u16, String)> {
     let deadline = Instant::now() + DETECTION_TIMEOUT;
     let mut number = 0;
     loop {

@@ -335,9 +335,12 @@ impl<'a> OverloadContext<'a> {
         let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
             .add_measurement("client CPU time", format!("{generated:.1?}"));
-        self.require(returning.is_empty(), || "some clients were not served during the reconnect storm".to_owned());
+        self.require(returning.is_empty(), || {
+            "some clients were not served during the reconnect storm".to_owned()
+        });
         self.require(took <= needed.mul_f64(1.5), || {
-            "the reconnect storm lasted more than 1.5 times as long as the nodes' CPU work required".to_owned()
+            "the reconnect storm lasted more than 1.5 times as long as the nodes' CPU work required"
+                .to_owned()
         });
         Ok(())
     }

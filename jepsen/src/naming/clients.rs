@@ -252,9 +252,13 @@ impl HttpClient {
                 match ClientAction::choose_random(&mut self.rng, self.kind) {
                     ClientAction::Stay | ClientAction::Move => continue,
                     ClientAction::Deregister => self.deregister(keeper).await,
-                    ClientAction::Die => {
-                        self.record_registration_end(keeper, EndReason::Died, self.shared.log.now(), None, self.at)
-                    }
+                    ClientAction::Die => self.record_registration_end(
+                        keeper,
+                        EndReason::Died,
+                        self.shared.log.now(),
+                        None,
+                        self.at,
+                    ),
                 }
                 if !stay_unregistered(&self.shared, &mut self.rng).await {
                     mark_client_finished(&self.shared, &mut counted);

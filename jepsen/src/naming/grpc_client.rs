@@ -12,8 +12,8 @@ use proto::nacos::remote::{HealthCheckRequest, HealthCheckResponse};
 use tokio::time::{sleep, timeout};
 
 use super::clients::{
-    ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState, mark_client_finished,
-    random_heartbeat_count, heartbeat_interval, service_name, stay_unregistered,
+    ClientAction, ClientKind, REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState,
+    heartbeat_interval, mark_client_finished, random_heartbeat_count, service_name, stay_unregistered,
 };
 use super::record::{ClientProtocol, EndReason, Micros, RegistrationEnd, RequestKind, SECOND};
 

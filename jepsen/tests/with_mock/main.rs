@@ -158,7 +158,10 @@ async fn assert_bug_detected(what: &str, run: impl AsyncFn(u64) -> Report) {
 }
 
 async fn lost_acknowledged_writes_are_detected() {
-    assert_bug_detected("lost acknowledgements", async |_| run_leader_kill("lost-ack").await).await;
+    assert_bug_detected("lost acknowledgements", async |_| {
+        run_leader_kill("lost-ack").await
+    })
+    .await;
 }
 
 /// Upgrades from the correct mock to one with the given bug.

@@ -151,7 +151,10 @@ pub(super) async fn measure_large_config(plan: &CapacityPlan) -> anyhow::Result<
             "RSS growth in MiB",
             bytes_to_mib(rss_bytes.saturating_sub(before.rss_bytes)),
         ),
-        ("max latency of a small config read in ms", longest.as_secs_f64() * 1e3),
+        (
+            "max latency of a small config read in ms",
+            longest.as_secs_f64() * 1e3,
+        ),
     ])
 }
 

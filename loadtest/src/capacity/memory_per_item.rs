@@ -9,8 +9,8 @@ use proto::nacos::naming::{QueryServiceResponse, ServiceQueryRequest};
 use tokio::time::{Instant, sleep};
 
 use super::{
-    BYTES_PER_WATCH, CapacityPlan, CapacityCase, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT, WATCHING_CLIENTS,
-    bytes_per_item, for_each_client, listen, register, send_request,
+    BYTES_PER_WATCH, CapacityCase, CapacityPlan, KIB_PER_CLIENT, LabelledResults, REQUEST_TIMEOUT,
+    WATCHING_CLIENTS, bytes_per_item, for_each_client, listen, register, send_request,
 };
 use crate::grpc::{SdkClient, parse_success};
 use crate::metrics::fetch_metric;
@@ -28,7 +28,10 @@ const INSTANCES_PER_CONNECTION_MAX: usize = 50_000;
 
 /// Measures the memory per listener or subscription. A client's first watch starts its task on the server, so
 /// it counts as per-client overhead.
-pub(super) async fn measure_watch_memory(plan: &CapacityPlan, case: CapacityCase) -> anyhow::Result<LabelledResults> {
+pub(super) async fn measure_watch_memory(
+    plan: &CapacityPlan,
+    case: CapacityCase,
+) -> anyhow::Result<LabelledResults> {
     let are_listeners = case == CapacityCase::Listeners;
     let count = plan.scale_count(WATCHING_CLIENTS);
     let each = plan

@@ -12,7 +12,9 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::grpc::{
+    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
 use crate::run::{GROUP, resolve_addresses};
 
 /// Measures the time from a config publish until each listener is notified.

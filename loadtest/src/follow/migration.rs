@@ -338,7 +338,12 @@ async fn connect_and_subscribe(
 }
 
 /// Repeatedly reads the instance lists of all services.
-async fn poll_instance_lists(side: RegistrySide, at: SocketAddr, services: u32, ledger: Arc<LivenessTracker>) {
+async fn poll_instance_lists(
+    side: RegistrySide,
+    at: SocketAddr,
+    services: u32,
+    ledger: Arc<LivenessTracker>,
+) {
     let mut requester = RegistryClient::new(at);
     loop {
         for number in 0..services {

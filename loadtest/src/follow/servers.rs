@@ -11,7 +11,7 @@ use tokio::time::timeout;
 
 use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::naming::{InstanceList, list_request};
-use crate::peers::{ProcessSpec, ServerSpec, RunningServer};
+use crate::peers::{ProcessSpec, RunningServer, ServerSpec};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
 
 /// The API route for sync operations.
@@ -34,9 +34,7 @@ pub struct ServerBinary {
 impl ServerBinary {
     /// Returns the launch specification for this server binary.
     pub(super) fn to_server_spec(&self, nodes: usize) -> ServerSpec {
-        let nodes = (1..=nodes)
-            .map(|number| self.node_spec(number, nodes))
-            .collect();
+        let nodes = (1..=nodes).map(|number| self.node_spec(number, nodes)).collect();
         ServerSpec {
             name: if self.is_r_nacos { "r-nacos" } else { "rnacos" }.to_owned(),
             nodes,

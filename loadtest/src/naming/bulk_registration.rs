@@ -338,7 +338,10 @@ impl InstanceConnections {
     }
 }
 
-async fn register_instances(plan: &BulkRegistrationPlan, http: &[SocketAddr]) -> anyhow::Result<InstanceConnections> {
+async fn register_instances(
+    plan: &BulkRegistrationPlan,
+    http: &[SocketAddr],
+) -> anyhow::Result<InstanceConnections> {
     let for_clients = if http.len() > 1 {
         &http[..http.len() - 1]
     } else {

@@ -16,7 +16,9 @@ use tokio::time::timeout;
 
 use super::{GROUP, InstanceList, REGISTER, Registration, instance_id_from_ip};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::grpc::{
+    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
 use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
@@ -123,7 +125,11 @@ async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
-            SdkClient::open_with_options(ServiceFanoutTarget::CLIENT, grpc_address(http[0]), ignore_pushes()),
+            SdkClient::open_with_options(
+                ServiceFanoutTarget::CLIENT,
+                grpc_address(http[0]),
+                ignore_pushes(),
+            ),
         )
         .await
         .context("connection timed out")??;

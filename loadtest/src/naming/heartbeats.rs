@@ -207,7 +207,11 @@ impl HeartbeatClient {
         let authority = self.address().to_string();
         registration.heartbeat(&mut self.request, &authority);
         let started = Instant::now();
-        match self.exchange().await.map(|body| (heartbeat_response_code(&body), body)) {
+        match self
+            .exchange()
+            .await
+            .map(|body| (heartbeat_response_code(&body), body))
+        {
             Ok((Some(10200), _)) => {
                 self.stats.beats.fetch_add(1, Ordering::Relaxed);
                 record_latency(&mut self.stats.latencies(), started.elapsed());

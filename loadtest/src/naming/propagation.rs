@@ -92,7 +92,10 @@ impl fmt::Display for PropagationResults {
         }
         let (listed, reported) = self.missing;
         if listed + reported > 0 {
-            write!(f, "\n  MISSING registrations: {listed} not listed, {reported} not pushed to subscribers")?;
+            write!(
+                f,
+                "\n  MISSING registrations: {listed} not listed, {reported} not pushed to subscribers"
+            )?;
         }
         Ok(())
     }

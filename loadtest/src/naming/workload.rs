@@ -12,11 +12,13 @@ use proto::nacos::naming::{InstanceResponse, QueryServiceResponse, ServiceQueryR
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{GROUP, InstanceList, REGISTER, Registration, heartbeat_response_code, list_request};
-use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::grpc::{
+    ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
+};
 use crate::http::Connection;
 use crate::results::ErrorCounts;
 use crate::run::{
-    CATCH_UP_TIMEOUT, OperationError, LoadPlan, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
+    CATCH_UP_TIMEOUT, LoadPlan, OperationError, RECONNECT_DELAY, REQUEST_TIMEOUT, check_response,
     classify_call_error,
 };
 use crate::stored_configs::join_all;
@@ -178,7 +180,10 @@ impl NamingClientState {
         let Some(seen) = self.seen.get(&service).filter(|seen| *seen == response.json()) else {
             return self.check_query_response(service, &response);
         };
-        debug_assert!(!seen.is_empty(), "a cached instance list response must not be empty");
+        debug_assert!(
+            !seen.is_empty(),
+            "a cached instance list response must not be empty"
+        );
         Ok(())
     }
 

@@ -34,7 +34,8 @@ pub(super) async fn measure(
                 continue;
             }
             let outcome = run(options, servers.activate_fresh(topology, server).await?, size).await;
-            let Some(SimulationResults { phases, .. }) = results.accept(server, round, &table, outcome) else {
+            let Some(SimulationResults { phases, .. }) = results.accept(server, round, &table, outcome)
+            else {
                 continue;
             };
             for sample in phases.iter().flat_map(samples) {

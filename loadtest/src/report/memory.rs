@@ -11,7 +11,7 @@ use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_separators;
 use super::{ReportOptions, operations, progress};
-use crate::capacity::{self, CapacityPlan, CapacityCase};
+use crate::capacity::{self, CapacityCase, CapacityPlan};
 use crate::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
 use crate::peers::RunningServer;
 use crate::run::{LoadPlan, Workload};

@@ -195,7 +195,8 @@ impl Row {
         let ratios = ours
             .iter()
             .filter_map(|(round, value)| Some((*value)? / (*theirs.get(round)?)?));
-        let Summary { min, median, max, .. } = Summary::from_values(ratios.filter(|ratio| ratio.is_finite()))?;
+        let Summary { min, median, max, .. } =
+            Summary::from_values(ratios.filter(|ratio| ratio.is_finite()))?;
         Some(Ratio {
             table: self.table.clone(),
             label: self.label.clone(),

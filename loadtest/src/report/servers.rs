@@ -15,7 +15,7 @@ use super::ReportOptions;
 use super::results::Server;
 use crate::compare::Comparison;
 use crate::http::{Connection, write_request};
-use crate::peers::{ServerSpec, RunningServer};
+use crate::peers::{RunningServer, ServerSpec};
 use crate::process::ScratchDir;
 use crate::procfs::wait_until_idle;
 use crate::run::REQUEST_TIMEOUT;

@@ -256,12 +256,12 @@ pub fn frame_with_rendered_field<M: Message>(message: &M, name: &str, json: &[u8
 /// Like [`frame_with_rendered_field`], but returns three parts to be sent one after another. The second one is `json` itself, not a
 /// copy. This suits large contents that are sent to many clients.
 #[must_use]
-pub fn frame_parts_with_shared_json<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
+pub fn encode_chunks_with_shared_json<M: Message>(message: &M, name: &str, json: Bytes) -> [Bytes; 3] {
     let (head, tail) = frame_head_and_tail(message, name, json.len());
     [head, json, tail]
 }
 
-/// The first and the last part of [`frame_parts_with_shared_json`], for JSON of this size.
+/// The first and the last part of [`encode_chunks_with_shared_json`], for JSON of this size.
 #[must_use]
 pub fn frame_head_and_tail<M: Message>(message: &M, name: &str, json_bytes: usize) -> (Bytes, Bytes) {
     let ready = RenderedField {

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use crate::cluster::{Cluster, member, small_config};
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DiskSpaceLevel, Entry,
-    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member, Message, NodeId,
-    Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk,
-    SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest, VoteTally,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Configuration, DataLossRepaired,
+    DiskSpaceLevel, Entry, EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Input, Member,
+    Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender,
+    SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest, VoteTally,
 };
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::{Rng, SeedableRng};

@@ -8,8 +8,8 @@ use raft::{
 use super::bug::SimBug;
 use super::disk::SyncCompletion;
 use super::invariants::{
-    CheckResult, Violation, bounded_terms, configuration_safety, durable_before_reply, no_false_data_loss,
-    leader_completeness, monotone_progress, quorum_durability, no_vote_after_data_loss,
+    CheckResult, Violation, bounded_terms, configuration_safety, durable_before_reply, leader_completeness,
+    monotone_progress, no_false_data_loss, no_vote_after_data_loss, quorum_durability,
 };
 use super::network::Envelope;
 use super::node::{Process, is_configuration};

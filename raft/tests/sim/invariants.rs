@@ -9,14 +9,14 @@ pub(crate) mod definite_rejections;
 pub(crate) mod durable_before_reply;
 pub(crate) mod election_safety;
 pub(crate) mod exactly_once;
-pub(crate) mod no_false_data_loss;
 pub(crate) mod leader_completeness;
 pub(crate) mod linearizable_reads;
 pub(crate) mod log_matching;
 pub(crate) mod monotone_progress;
+pub(crate) mod no_false_data_loss;
+pub(crate) mod no_vote_after_data_loss;
 pub(crate) mod quorum_durability;
 pub(crate) mod state_machine_safety;
-pub(crate) mod no_vote_after_data_loss;
 
 use std::collections::HashMap;
 use std::hash::{BuildHasherDefault, Hasher};

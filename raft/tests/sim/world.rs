@@ -97,17 +97,17 @@ impl Ord for ScheduledEvent {
 
 /// The bug injected into the Raft core.
 #[cfg(feature = "seeded-bugs")]
-pub(crate) type CoreBug = raft::Bug;
+pub(crate) type InjectedRaftBug = raft::Bug;
 /// Without the feature `seeded-bugs`, no bug can be injected into the Raft core.
 #[cfg(not(feature = "seeded-bugs"))]
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum CoreBug {}
+pub(crate) enum InjectedRaftBug {}
 
 /// Options of a simulation besides its seed.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct SimOptions {
     pub(crate) sim_bug: Option<super::bug::SimBug>,
-    pub(crate) core_bug: Option<CoreBug>,
+    pub(crate) core_bug: Option<InjectedRaftBug>,
     pub(crate) trace: bool,
 }
 
@@ -547,11 +547,11 @@ pub(crate) fn bootstrap_entry(configuration: &Configuration) -> Entry {
 }
 
 #[cfg(feature = "seeded-bugs")]
-fn set_core_bug(plan: &mut SimParameters, bug: Option<CoreBug>) {
+fn set_core_bug(plan: &mut SimParameters, bug: Option<InjectedRaftBug>) {
     plan.config.bug = bug;
 }
 
 #[cfg(not(feature = "seeded-bugs"))]
-fn set_core_bug(_: &mut SimParameters, bug: Option<CoreBug>) {
+fn set_core_bug(_: &mut SimParameters, bug: Option<InjectedRaftBug>) {
     assert!(bug.is_none());
 }

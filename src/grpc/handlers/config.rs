@@ -3,7 +3,8 @@
 mod listen;
 
 pub(in crate::grpc) use listen::{
-    notify_all_until_first_listen, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
+    listens_to_forbidden_config, notify_all_until_first_listen, recheck_listener_permissions,
+    trigger_reconnect,
 };
 
 use std::borrow::Cow;

@@ -57,8 +57,7 @@ pub(super) fn recheck_subscription_permissions(
     let Some(connected) = client.find_extension::<NamingClientState>() else {
         return PermissionRecheckCounts::default();
     };
-    let mut may_read =
-        |service: &ServiceKey| permissions.has_permission(&service_read_permission(service));
+    let mut may_read = |service: &ServiceKey| permissions.has_permission(&service_read_permission(service));
     connected.client.recheck_permissions(&mut may_read)
 }
 
@@ -81,7 +80,11 @@ pub(super) fn has_forbidden_registration(client: &Client, check: &mut Permission
     services.is_some_and(|services| is_any_service_forbidden(&services, Action::Write, check))
 }
 
-fn is_any_service_forbidden(services: &[ServiceKey], action: Action, check: &mut PermissionCheck<'_>) -> bool {
+fn is_any_service_forbidden(
+    services: &[ServiceKey],
+    action: Action,
+    check: &mut PermissionCheck<'_>,
+) -> bool {
     let mut services = services.iter();
     services.any(|service| check(AccessRequirement::Resource(Resource::service(service), action)).is_err())
 }

@@ -85,7 +85,10 @@ async fn connection_without_setup_gets_unregistered_error() {
     );
     let health = request_frame(&HealthCheckRequest::default(), &[], "10.1.2.3");
     assert_eq!(
-        client.send_raw_with_headers(&[agent], health).await.result_and_error_code(),
+        client
+            .send_raw_with_headers(&[agent], health)
+            .await
+            .result_and_error_code(),
         (500, 500)
     );
     assert!(port.gateway.connections().is_empty());
@@ -173,7 +176,11 @@ async fn client_state_is_dropped_on_disconnect() {
     let port = TestGrpcServer::start();
     let (client, stream, ours) = port.registered_client().await;
     let kept = ours.get_or_init_extension(|| 7_u32).expect("it is there");
-    assert_eq!(*ours.get_or_init_extension(|| 8_u32).expect("it is there"), 7, "made once");
+    assert_eq!(
+        *ours.get_or_init_extension(|| 8_u32).expect("it is there"),
+        7,
+        "made once"
+    );
     let weak = std::sync::Arc::downgrade(&kept);
     drop(kept);
     assert!(weak.upgrade().is_some());

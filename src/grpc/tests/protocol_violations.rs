@@ -34,9 +34,15 @@ async fn request_checks_run_in_nacos_order() {
             .result_and_error_code(),
         (302, 302)
     );
-    assert_eq!(stranger.call_with_type("", b"{}").await.result_and_error_code(), (302, 302));
     assert_eq!(
-        stranger.send_raw(encode_grpc_frame(b"", false)).await.result_and_error_code(),
+        stranger.call_with_type("", b"{}").await.result_and_error_code(),
+        (302, 302)
+    );
+    assert_eq!(
+        stranger
+            .send_raw(encode_grpc_frame(b"", false))
+            .await
+            .result_and_error_code(),
         (302, 302),
         "no metadata at all"
     );
@@ -58,11 +64,17 @@ async fn request_checks_run_in_nacos_order() {
         b"{\"dataId\":{}}",
         b"\xff\xfe{}",
     ] {
-        let codes = client.call_with_type("ConfigQueryRequest", body).await.result_and_error_code();
+        let codes = client
+            .call_with_type("ConfigQueryRequest", body)
+            .await
+            .result_and_error_code();
         assert_eq!(codes, (502, 502), "{body:?}");
     }
     assert_eq!(
-        client.call_with_type("ServerReloadRequest", b"{}").await.result_and_error_code(),
+        client
+            .call_with_type("ServerReloadRequest", b"{}")
+            .await
+            .result_and_error_code(),
         (502, 502)
     );
     assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
@@ -194,7 +206,13 @@ async fn gzip_is_accepted_if_declared() {
     encoder.write_all(&plain).unwrap();
     let frame = encode_grpc_frame(&encoder.finish().unwrap(), true);
     let gzip = [("grpc-encoding", "gzip")];
-    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.result_and_error_code(), (200, 0));
+    assert_eq!(
+        client
+            .send_raw_with_headers(&gzip, frame)
+            .await
+            .result_and_error_code(),
+        (200, 0)
+    );
     let mut bomb = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     bomb.write_all(&vec![0; 32 << 20]).unwrap();
     let frame = encode_grpc_frame(&bomb.finish().unwrap(), true);

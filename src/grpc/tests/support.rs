@@ -129,7 +129,10 @@ async fn handle_health_check<'a>(
 }
 
 /// Returns as many bytes as the Data ID specifies. Panics if the Data ID is not a number.
-async fn stub_query_handler<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
+async fn stub_query_handler<'a>(
+    _: &'a Call,
+    request: ConfigQueryRequest<'a>,
+) -> Result<ConfigQueryResponse<'a>, Failure> {
     let bytes = request.data_id.parse().expect("a panic on purpose");
     Ok(ConfigQueryResponse {
         content: Some("x".repeat(bytes).into()),
@@ -138,7 +141,10 @@ async fn stub_query_handler<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) ->
 }
 
 /// A publish handler that takes one second.
-async fn slow_publish_handler<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
+async fn slow_publish_handler<'a>(
+    _: &'a Call,
+    _: ConfigPublishRequest<'a>,
+) -> Result<ConfigPublishResponse<'a>, Failure> {
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(ConfigPublishResponse::ok())
 }

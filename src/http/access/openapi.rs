@@ -2,7 +2,9 @@
 
 use super::AccessTokenJson;
 use super::extensions::{AuthRequirementJson, AuthSwitchJson, CreatedApiTokenJson};
-use crate::http::openapi::{Operation, Parameter, Response, v3_json, json, json_lines, operations, parameters};
+use crate::http::openapi::{
+    Operation, Parameter, Response, json, json_lines, operations, parameters, v3_json,
+};
 use crate::http::pagination::PageJson;
 use crate::service::access::api_tokens::ListedApiToken;
 use crate::service::access::audit::{AuditLogRow, AuditPage};

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::client;
 use super::lifecycle::{is_public_scope, requested_resource_key};
-use super::prompt::{self, add_version, published_version_json, find_requested_version, version_json};
+use super::prompt::{self, add_version, find_requested_version, published_version_json, version_json};
 use super::request::twins;
 use super::request::{
     OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,

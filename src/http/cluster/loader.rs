@@ -13,7 +13,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, Reply};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::cluster::nodes::{NodeLoad, Node};
+use crate::service::cluster::nodes::{Node, NodeLoad};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]

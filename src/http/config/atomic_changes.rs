@@ -11,7 +11,7 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
+use crate::service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use crate::service::release::Release;
 use domain::config::batch::StepPrecondition;
 use domain::config::{VersionSelector, label_expression};
@@ -112,7 +112,9 @@ impl ChangeJson {
         let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
-                return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
+                return Err(Error::Invalid(format!(
+                    "unknown field {name:.64} in a config change"
+                )));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);

@@ -54,7 +54,9 @@ fn export_selected(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) fn export_archive(call: &Call<'_>, form: ManifestFormat) -> Result<HandlerOutput> {
     let params = &call.params;
     let text = |names: &[&str]| params.first_present(names).unwrap_or_default();
-    let chosen = params.joined_values(&["ids"]).filter(|ids| !ids.trim().is_empty());
+    let chosen = params
+        .joined_values(&["ids"])
+        .filter(|ids| !ids.trim().is_empty());
     let chosen = chosen.map(|list| parse_config_ids(&list)).transpose()?;
     let namespace = requested_namespace(call)?;
     let chosen = chosen.map(|ids| selection::selected_ids(call, &ids, Action::Read));
@@ -306,7 +308,10 @@ impl ClonedConfigJson {
 /// The target and source namespaces of a clone request. In API v3, `namespaceId` is the source if there is a
 /// `targetNamespaceId`, as in web consoles, and otherwise the target, as in tools. Without a source, configs
 /// of all namespaces are copied.
-fn clone_target_and_source<'a>(params: &'a Params<'_>, dialect: Dialect) -> (Option<&'a str>, Option<&'a str>) {
+fn clone_target_and_source<'a>(
+    params: &'a Params<'_>,
+    dialect: Dialect,
+) -> (Option<&'a str>, Option<&'a str>) {
     let (named, target) = (params.namespace(), params.get("targetNamespaceId"));
     match (dialect, target) {
         (Dialect::V3, Some(_)) => (params.get("sourceNamespaceId").or(named), target),

@@ -3,7 +3,7 @@
 
 use super::proposals::{SaveJson, SavedProposalJson};
 use super::releases::{ReleaseJson, ReleaseOutcomeJson};
-use crate::http::openapi::{JsonEncoded, NAMESPACE, Operation, Parameter, v3_json, operations, parameters};
+use crate::http::openapi::{JsonEncoded, NAMESPACE, Operation, Parameter, operations, parameters, v3_json};
 use crate::service::proposals::{ApprovalRulesView, ListedProposal};
 use domain::proposal::{self, review::ProposedContent};
 use domain::syntax;

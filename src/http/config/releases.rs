@@ -136,7 +136,9 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
         .iter()
         .find_map(|one| one.change.unknown.keys().next())
     {
-        return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
+        return Err(Error::Invalid(format!(
+            "unknown field {name:.64} in a config change"
+        )));
     }
     let caller = caller_for_release(&call, &body)?;
     let services = Arc::clone(call.services);

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::attributes::AttributesJson;
 use super::reading::{ConfigRenderer, headers_and_content, read};
-use super::{publishing, import_export};
+use super::{import_export, publishing};
 use crate::http::dialect::Dialect;
 use crate::http::form::DefaultNamespaceId;
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};

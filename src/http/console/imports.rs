@@ -141,7 +141,8 @@ fn parse_import_source(call: &Call<'_>) -> Result<ImportSource> {
         "r-nacos" => SourceProduct::RNacos,
         "" => return Err(Error::missing_parameter("from")),
         other => {
-            let reason = format!("invalid value {other:?} for from: expected `nacos` or `r-nacos`");
+            let reason =
+                format!("invalid value {other:?} for the parameter `from`: expected `nacos` or `r-nacos`");
             return Err(Error::Invalid(reason));
         }
     };

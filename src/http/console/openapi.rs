@@ -11,25 +11,25 @@ use super::dependencies::{DependenciesJson, ProcessPageJson};
 use super::dns::ServiceDnsJson;
 use super::environments::{EnvironmentRowJson, EnvironmentsJson};
 use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
-use super::registry_sync::SyncEndJson;
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::service_outages::{LossJson, PageWithLostServices};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
 };
+use super::registry_sync::SyncEndJson;
+use super::service_outages::{LossJson, PageWithLostServices};
 use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
-    JsonEncoded, NAMESPACE, Operation, PAGE, Parameter, Response, v3_json, operations, parameters,
+    JsonEncoded, NAMESPACE, Operation, PAGE, Parameter, Response, operations, parameters, v3_json,
 };
 use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
 use crate::service::clients::request_stats::ClusterBusiestClients;
-use crate::service::cluster::members::MemberState;
 use crate::service::cluster::load_history::NodeTrend;
+use crate::service::cluster::members::MemberState;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;
 use crate::service::config::preview::GrayRuleMatches;
 use crate::service::follow::finish::RemainingClient;

@@ -39,10 +39,9 @@ fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
 fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| {
         let base = services.migration.follow.last_synced_state()?;
-        Ok(Vec::from_iter(
-            base.iter()
-                .map(|it| LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)),
-        ))
+        Ok(Vec::from_iter(base.iter().map(|it| {
+            LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)
+        })))
     })
 }
 
@@ -57,7 +56,8 @@ fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
     let invalid = |reason: &dyn std::fmt::Display| {
         Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
     };
-    let rows: Vec<LastSyncedJson> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
+    let rows: Vec<LastSyncedJson> =
+        serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
     let entries = rows
         .iter()
         .map(|row| row.parse().map_err(|reason| invalid(&reason)));
@@ -81,10 +81,13 @@ fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
         .get("aliases")
         .ok_or(Error::missing_parameter("aliases"))?;
     let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
-    let aliases =
-        aliases.ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
+    let aliases = aliases
+        .ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
     let follow = Arc::clone(&call.services.migration.follow);
-    call.await_and_reply_success(async move { follow.merge_last_synced_states(&aliases, registry).await }, true)
+    call.await_and_reply_success(
+        async move { follow.merge_last_synced_states(&aliases, registry).await },
+        true,
+    )
 }
 
 /// Previews the initial writes of [`start_sync`] with the same parameters.

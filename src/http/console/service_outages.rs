@@ -7,7 +7,7 @@ use serde::Serialize;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::naming::lost_services::{OutageResolution, LostService, ServiceOutage};
+use crate::service::naming::lost_services::{LostService, OutageResolution, ServiceOutage};
 use domain::access::{Kind, Resource, VisibilityFilter};
 use domain::model::address;
 use engine::error::Result;

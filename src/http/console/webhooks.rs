@@ -7,7 +7,7 @@ use serde::Serialize;
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Format, WebhookUpdate, Language, WebhookFilter};
+use crate::service::webhooks::{Format, Language, WebhookFilter, WebhookUpdate};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]

@@ -79,7 +79,10 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    let (id, (name, description)) = (id.unwrap_or_default().to_owned(), parse_name_and_description(&call)?);
+    let (id, (name, description)) = (
+        id.unwrap_or_default().to_owned(),
+        parse_name_and_description(&call)?,
+    );
     let is_too_long = id.chars().count() > validate::NAMESPACE_ID_MAX;
     if call.is_for_console() {
         // On this route, Nacos validates the namespace in a different layer, which returns a different error

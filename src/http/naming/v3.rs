@@ -353,7 +353,10 @@ fn service_with_hosts_json(services: &Services, service: &ServiceKey) -> Value {
 
 /// GET `/service/subscribers`: subscribers of a service, on all nodes or (`aggregation=false`) on this one.
 fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let (service, page) = (call.service_key_with_spring_errors()?, parse_page_v3(&call.params)?);
+    let (service, page) = (
+        call.service_key_with_spring_errors()?,
+        parse_page_v3(&call.params)?,
+    );
     let everywhere = flag_with_aliases(&call.params, &["aggregation"]).unwrap_or(true);
     let services = Arc::clone(call.services);
     call.reply_async(async move {

@@ -18,7 +18,7 @@ use crate::service::clients::admission::ConnectionSlot;
 use engine::clock;
 use engine::listener::ACCEPTS_PER_YIELD;
 use engine::metrics::process;
-use engine::open_files::{FileDescriptorPermit, FileDescriptorBudget, Protocol};
+use engine::open_files::{FileDescriptorBudget, FileDescriptorPermit, Protocol};
 use engine::shutdown::Shutdown;
 use engine::tls::{TLS_HANDSHAKE_BYTE, Tls};
 

@@ -70,7 +70,8 @@ pub(crate) async fn raise_feature_level(
         })
         .await;
         let level = reader.feature_level();
-        let Some(next) = common_feature_level(&handle.status(), &peers, supported).filter(|next| *next > level)
+        let Some(next) =
+            common_feature_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
             continue;
         };

@@ -69,7 +69,10 @@ pub(crate) enum ClusterInitPlan {
 ///
 /// # Errors
 /// The directory belongs to another node, or the settings do not say what to do with an empty directory.
-pub(crate) fn plan_cluster_init(dir: &DataDir, settings: &settings::Cluster) -> anyhow::Result<ClusterInitPlan> {
+pub(crate) fn plan_cluster_init(
+    dir: &DataDir,
+    settings: &settings::Cluster,
+) -> anyhow::Result<ClusterInitPlan> {
     let node_id = NodeId(settings.node_id);
     match dir.stage()? {
         InitStage::Formed => Ok(ClusterInitPlan::Open),
@@ -130,7 +133,10 @@ pub(crate) fn check_platform(plan: ClusterInitPlan) -> anyhow::Result<()> {
     if platform::IS_PRODUCTION_PLATFORM {
         return Ok(());
     }
-    if matches!(plan, ClusterInitPlan::Join { .. } | ClusterInitPlan::Discover { .. }) {
+    if matches!(
+        plan,
+        ClusterInitPlan::Join { .. } | ClusterInitPlan::Discover { .. }
+    ) {
         bail!(
             "{CLUSTER_REQUIRES_LINUX_MESSAGE}. For a single node, unset RNACOS_RAFT_JOIN_ADDR and RNACOS_RAFT_MEMBERS"
         );

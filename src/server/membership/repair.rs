@@ -51,7 +51,12 @@ pub(crate) async fn watch_for_corruption(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
-        let members = match reader.table_verifier().latest_report().corruption_messages().is_empty() {
+        let members = match reader
+            .table_verifier()
+            .latest_report()
+            .corruption_messages()
+            .is_empty()
+        {
             true => Vec::new(),
             false => cluster.members().await,
         };
@@ -164,8 +169,14 @@ mod tests {
             assert_eq!(repair_step_for_cluster(letters, 2), RepairStep::Wait, "{letters}");
         }
         assert_eq!(repair_step_for_cluster("D", 1), RepairStep::Wait);
-        assert_eq!(repair_step_for_cluster("Ddi", 1), RepairStep::TransferLeadership(NodeId(3)));
-        assert_eq!(repair_step_for_cluster("Di", 1), RepairStep::TransferLeadership(NodeId(2)));
+        assert_eq!(
+            repair_step_for_cluster("Ddi", 1),
+            RepairStep::TransferLeadership(NodeId(3))
+        );
+        assert_eq!(
+            repair_step_for_cluster("Di", 1),
+            RepairStep::TransferLeadership(NodeId(2))
+        );
         assert_eq!(repair_step_for_cluster("Ddd", 1), RepairStep::Wait);
     }
 

@@ -75,7 +75,8 @@ async fn run_initial_setup(
         if directory.generated_secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the secret.
             if !reader.has_feature(Feature::SecretRotation) {
-                propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into())).await;
+                propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into()))
+                    .await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
@@ -161,8 +162,8 @@ async fn maintain_secrets(
     let failures = FailureLog::new("storing the token secrets");
     loop {
         let directory = reader.access_directory();
-        let is_urgent =
-            !is_stored && (directory.generated_secret().is_none() || reader.has_feature(Feature::SecretRotation));
+        let is_urgent = !is_stored
+            && (directory.generated_secret().is_none() || reader.has_feature(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {

@@ -13,7 +13,7 @@ use crate::server::Tuning;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
-use crate::server::tasks::{backups, clock_watch, local_commands, reclaim_space, offline_expiry};
+use crate::server::tasks::{backups, clock_watch, local_commands, offline_expiry, reclaim_space};
 use crate::service::access::Access;
 use crate::service::access::external_accounts::ExternalAuthenticator;
 use crate::service::ai::{self, AiRegistry};

@@ -175,7 +175,8 @@ fn create_backup(backups: &Backups, plan: &Plan, is_current: bool) -> Result<(i6
     };
     let written = backups.write(is_current, scope, &mut unfinished);
     written.map_err(at(&path))?;
-    let kept = unfinished.verify_and_persist(|manifest| unused_backup_path(&plan.dir, node, manifest.made_ms));
+    let kept =
+        unfinished.verify_and_persist(|manifest| unused_backup_path(&plan.dir, node, manifest.made_ms));
     let (manifest, _, bytes) = kept.map_err(|error| error.to_string())?;
     let (mut older, _) = list_backups(backups, &plan.dir);
     older.retain(|file| file.manifest != manifest);

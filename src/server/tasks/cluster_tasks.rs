@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::log_compaction;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::removal::{self, Removal};
-use crate::server::membership::{cluster_mismatch, feature_level, address_change};
+use crate::server::membership::{address_change, cluster_mismatch, feature_level};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;

@@ -13,7 +13,7 @@ use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::seeded::{self, Bug};
-use domain::state::{Command, Feature, Outcome, Reader, HistoryRetentionBoundary, TRIM_ROWS_MAX};
+use domain::state::{Command, Feature, HistoryRetentionBoundary, Outcome, Reader, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};

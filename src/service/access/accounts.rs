@@ -6,8 +6,8 @@ use std::sync::Arc;
 use super::Identity;
 use crate::service::base::caller::Caller;
 use crate::service::base::dependencies::SharedDependencies;
-use crate::service::base::log::ReplicatedLog;
 use crate::service::base::error_mapping::unexpected_outcome_error;
+use crate::service::base::log::ReplicatedLog;
 use domain::access::{
     ADMINISTRATOR_ROLE, Account, Actions, Directory, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
     PasswordHash,
@@ -131,7 +131,12 @@ impl Accounts {
     }
 
     /// Like [`Accounts::create_user`], with a password that is already hashed.
-    pub(super) async fn create_user_with_hash(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
+    pub(super) async fn create_user_with_hash(
+        &self,
+        user: &str,
+        password: PasswordHash,
+        caller: &Caller,
+    ) -> Result<()> {
         self.validate_new_user(user)?;
         self.apply_edit(
             DirectoryEdit::CreateUser {
@@ -209,10 +214,8 @@ impl Accounts {
     /// # Errors
     /// The user does not exist or is an administrator, the feature level is below 5, or the Raft write fails.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
-        self.log.require_feature(
-            Feature::LocalAdministrators,
-            "additional administrator accounts",
-        )?;
+        self.log
+            .require_feature(Feature::LocalAdministrators, "additional administrator accounts")?;
         self.bind_role_unchecked(ADMINISTRATOR_ROLE, user, caller).await
     }
 
@@ -398,10 +401,8 @@ impl Accounts {
     }
 
     pub(super) fn require_external_accounts_feature(&self) -> Result<()> {
-        self.log.require_feature(
-            Feature::ExternalAccounts,
-            "external accounts and user locking",
-        )
+        self.log
+            .require_feature(Feature::ExternalAccounts, "external accounts and user locking")
     }
 }
 

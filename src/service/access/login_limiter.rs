@@ -148,7 +148,10 @@ mod tests {
         assert!(failures.is_blocked(here, "ann", &password_fingerprint(1)));
         assert!(!failures.is_blocked(here, "ann", &password_fingerprint(2)));
         failures.record_failure(here, "ann", password_fingerprint(2));
-        assert!(failures.is_blocked(here, "ann", &password_fingerprint(3)), "this is guessing");
+        assert!(
+            failures.is_blocked(here, "ann", &password_fingerprint(3)),
+            "this is guessing"
+        );
     }
 
     #[tokio::test(start_paused = true)]

@@ -173,7 +173,9 @@ impl Access {
     /// from, and once an administrator has been created.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
-        let secret = directory.generated_secret().filter(|_| !directory.is_initialized())?;
+        let secret = directory
+            .generated_secret()
+            .filter(|_| !directory.is_initialized())?;
         let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
         code.get(..12).map(str::to_owned)
     }

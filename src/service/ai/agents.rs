@@ -251,7 +251,12 @@ impl Agents {
                 healthy_only: true,
                 ..Filter::default()
             };
-            let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
+            let hosts = self
+                .store
+                .registry
+                .consumer_view(&service, &filter)?
+                .hosts
+                .into_iter();
             let endpoints = hosts.map(|(endpoint, seen)| agent::Endpoint {
                 address: endpoint.ip.to_string(),
                 port: endpoint.port,
@@ -290,10 +295,9 @@ impl Agents {
             .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
                 let summary = AgentSummary::parse(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
-                found
-                    .extend(summary.filter(|summary| {
-                        visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
-                    }));
+                found.extend(summary.filter(|summary| {
+                    visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
+                }));
             });
         found.sort_by(|one, other| one.name().cmp(other.name()));
         let total = found.len();

@@ -41,8 +41,9 @@ impl AiRegistry {
     ) -> Vec<AiSearchHit> {
         let mut found = Vec::new();
         for namespace in namespaces {
-            let is_wanted =
-                |one: &str| name.matches(one) && visible.is_visible(&Resource::for_ai_resource(namespace, Some(one)));
+            let is_wanted = |one: &str| {
+                name.matches(one) && visible.is_visible(&Resource::for_ai_resource(namespace, Some(one)))
+            };
             let entry = |kind, name: &str| AiSearchHit {
                 kind,
                 namespace_id: namespace.as_public_str().to_owned(),

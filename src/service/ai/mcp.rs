@@ -295,7 +295,12 @@ impl McpServers {
             healthy_only: true,
             ..Filter::default()
         };
-        let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
+        let hosts = self
+            .store
+            .registry
+            .consumer_view(&service, &filter)?
+            .hosts
+            .into_iter();
         Ok(hosts
             .map(|(endpoint, _)| (endpoint.ip.to_string(), endpoint.port))
             .collect())
@@ -336,9 +341,11 @@ impl McpServers {
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<ServiceKey> {
-        self.store
-            .releases
-            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Write)?;
+        self.store.releases.check_permission(
+            caller,
+            Resource::for_ai_resource(namespace, Some(name)),
+            Action::Write,
+        )?;
         let known = self.require_server(namespace, name)?;
         let service = self.service_for_version(
             namespace,

@@ -144,8 +144,11 @@ impl McpServers {
         }
         let mut release = self.plan_version(new, &server, caller)?;
         let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &mcp::summary_data_id(&id));
-        self.store
-            .add_publish_step(&mut release, server_summary_config(key, &summary, expected), caller)?;
+        self.store.add_publish_step(
+            &mut release,
+            server_summary_config(key, &summary, expected),
+            caller,
+        )?;
         Ok((server, release))
     }
 
@@ -422,7 +425,9 @@ fn check_release_mode(
             AiRejection::Exists,
             format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
-        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.version_state(version).is_some() => {
+        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _)
+            if summary.version_state(version).is_some() =>
+        {
             Err(ai_rejection_error(
                 AiRejection::ServerVersionExists,
                 format!("MCP server {name} already has version {version}"),

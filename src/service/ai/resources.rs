@@ -119,8 +119,10 @@ impl AiResourceIndex {
         before: &Resource,
         mut after: Resource,
     ) -> Resource {
-        let [old, new] =
-            [before, &after].map(|it| it.version_providing_description().map(|stored| stored.version.clone()));
+        let [old, new] = [before, &after].map(|it| {
+            it.version_providing_description()
+                .map(|stored| stored.version.clone())
+        });
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),

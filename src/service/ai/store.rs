@@ -55,8 +55,11 @@ impl AiStore {
         namespace: &NamespaceId,
         name: &str,
     ) -> Result<()> {
-        self.releases
-            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Read)
+        self.releases.check_permission(
+            caller,
+            Resource::for_ai_resource(namespace, Some(name)),
+            Action::Read,
+        )
     }
 
     /// Like [`AiStore::check_read_permission`], for write routes.
@@ -87,7 +90,9 @@ impl AiStore {
     ) -> Result<()> {
         let namespace = service.namespace_id();
         let owner = mcp::owning_server_name(service);
-        let server = owner.as_deref().map(|name| Resource::for_ai_resource(&namespace, Some(name)));
+        let server = owner
+            .as_deref()
+            .map(|name| Resource::for_ai_resource(&namespace, Some(name)));
         if server.is_some_and(|server| self.releases.check_permission(caller, server, action).is_ok()) {
             return Ok(());
         }

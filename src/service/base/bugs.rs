@@ -59,7 +59,8 @@ pub(in crate::service) fn inject_registration_bug(
     instance: &mut Instance,
 ) -> bool {
     has_reregistration_bug()
-        && discovery.with_registry(|registry, _| inject_reregistration_bug(registry, service, endpoint, instance))
+        && discovery
+            .with_registry(|registry, _| inject_reregistration_bug(registry, service, endpoint, instance))
 }
 
 /// Fault injection: mishandles a batch registration. Returns true if the caller must skip the normal
@@ -82,7 +83,9 @@ pub(in crate::service) fn inject_batch_registration_bug(
     if !has_reregistration_bug() {
         return false;
     }
-    set.retain_mut(|(endpoint, instance, _)| !inject_reregistration_bug(registry, service, endpoint, instance));
+    set.retain_mut(|(endpoint, instance, _)| {
+        !inject_reregistration_bug(registry, service, endpoint, instance)
+    });
     set.is_empty()
 }
 

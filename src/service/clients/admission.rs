@@ -257,7 +257,8 @@ impl Admission {
         let (cost, now) = (u32::try_from(cost).unwrap_or(u32::MAX), clock::now());
         self.request_stats.charge(tally, cost, now);
         if self.is_overloaded() {
-            self.lock_controller().charge_extra_cost(client, cost, self.elapsed(now));
+            self.lock_controller()
+                .charge_extra_cost(client, cost, self.elapsed(now));
         }
     }
 

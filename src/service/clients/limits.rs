@@ -57,7 +57,8 @@ impl ClientRateLimits {
     /// The limit is invalid, there are too many limits, or the Raft write fails.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.require_feature(Feature::ClientLimits, "client rate limits")?;
+        self.log
+            .require_feature(Feature::ClientLimits, "client rate limits")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));

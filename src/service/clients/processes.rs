@@ -305,7 +305,10 @@ mod tests {
             connection("d", "10.0.0.1", "naming", 30),
             with_application_name(connection("e", "10.0.0.1", "config", 60_000), "report"),
         ]);
-        assert_eq!(connection_ids_by_process(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
+        assert_eq!(
+            connection_ids_by_process(&found),
+            [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]
+        );
         assert_eq!(
             (found[0].application.as_str(), found[0].begun_ms),
             ("order, payment", 0)

@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::Clients;
-use crate::service::peer_queries::{QueriedService, PeerQuery};
+use crate::service::peer_queries::{PeerQuery, QueriedService};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::clock;

@@ -250,9 +250,7 @@ impl ClientRequestStats {
         now.saturating_duration_since(self.started).as_secs() / 60
     }
 
-    fn lock_shard(
-        part: &Mutex<Shard>,
-    ) -> MutexGuard<'_, Shard> {
+    fn lock_shard(part: &Mutex<Shard>) -> MutexGuard<'_, Shard> {
         part.lock().unwrap_or_else(PoisonError::into_inner)
     }
 

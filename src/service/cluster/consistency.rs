@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
 use self::clocks::{ClockOffset, ClockSkewTracker};
-use self::comparison::{StateComparison, MemberDigests, add_log_conflict};
+use self::comparison::{MemberDigests, StateComparison, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
 use crate::service::base::wall_clock::{ClockReading, WallClock};
@@ -143,7 +143,9 @@ impl Cluster {
                 .values()
                 .flat_map(|member| member.points.keys().copied())
                 .collect();
-            let own = places.iter().filter_map(|index| self.state.digest_at_index(*index));
+            let own = places
+                .iter()
+                .filter_map(|index| self.state.digest_at_index(*index));
             let own = MemberDigests {
                 boot: here.boot,
                 digest_version: DIGEST_DEFINITION,
@@ -384,7 +386,7 @@ fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<Digest
     })
 }
 
-/// Logs new divergences, and when all of them are resolved.
+/// Logs each new state divergence between nodes, and logs again once none is left.
 fn log_divergence_changes(before: &[Divergence], now: &[Divergence]) {
     let among = |all: &[Divergence], one: &Divergence| {
         all.iter().any(|other| {

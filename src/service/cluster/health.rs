@@ -135,6 +135,9 @@ impl Cluster {
     /// The highest ID that a config or a history row can currently have, and the ID of this node.
     pub fn max_config_id(&self) -> (u64, u64) {
         let node = self.log.consensus().status().identity.id.0;
-        (domain::state::first_id_for_log_index(self.log.consensus().applied()), node)
+        (
+            domain::state::first_id_for_log_index(self.log.consensus().applied()),
+            node,
+        )
     }
 }

@@ -108,7 +108,8 @@ fn push_bounded(points: &mut VecDeque<LoadSample>, point: LoadSample, max: usize
 
 /// Average of several load samples, newest first.
 fn mean(points: &[LoadSample]) -> LoadSample {
-    let of = |value: fn(&LoadSample) -> f64| points.iter().map(value).sum::<f64>() / points.len().max(1) as f64;
+    let of =
+        |value: fn(&LoadSample) -> f64| points.iter().map(value).sum::<f64>() / points.len().max(1) as f64;
     LoadSample {
         at_ms: points.first().map_or(0, |point| point.at_ms),
         http: of(|point| point.http),
@@ -177,7 +178,10 @@ impl Cluster {
             node: here,
             points: Some(self.trends.points(day)),
         }];
-        let others = self.peers.query::<Vec<LoadSample>>(&PeerQuery::Trends { day }).await;
+        let others = self
+            .peers
+            .query::<Vec<LoadSample>>(&PeerQuery::Trends { day })
+            .await;
         all.extend(others.into_iter().map(|(member, points)| NodeTrend {
             node: member.id.0,
             points,

@@ -115,7 +115,8 @@ impl ConfigListenerReports {
         let formal = self.state.get(key).map(|entry| entry.md5);
         let grays = self.state.gray_versions(key);
         self.push.notify_again(key, |watcher, seen| {
-            let gray = watcher.with_client_properties(|client| grays.select_for_client(client).map(|gray| gray.md5));
+            let gray =
+                watcher.with_client_properties(|client| grays.select_for_client(client).map(|gray| gray.md5));
             !seen.is_up_to_date(gray.or(formal))
         })
     }

@@ -14,7 +14,9 @@ use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
 use domain::config::batch::{BatchStepError, StepPrecondition};
-use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason};
+use domain::config::{
+    ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason,
+};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};

@@ -34,8 +34,8 @@ use std::time::Duration;
 use tokio::sync::watch;
 use tokio::time::Instant;
 
-use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
 use self::denied_configs::DeniedConfig;
+use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
@@ -46,12 +46,12 @@ use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
 use engine::push::{
-    ConfigPush, ConfigWatcher, ItemSelection, DirtyItems, Outbox, PushFailureAction, RenotifySchedule,
-    InFlightPushes, Slot, TooManyWatches, ClientConfigWatches,
+    ClientConfigWatches, ConfigPush, ConfigWatcher, DirtyItems, InFlightPushes, ItemSelection, Outbox,
+    PushFailureAction, RenotifySchedule, Slot, TooManyWatches,
 };
 
-mod rust_sdk;
 mod denied_configs;
+mod rust_sdk;
 
 pub use rust_sdk::ListenerInfo;
 
@@ -472,7 +472,8 @@ async fn listen(
     let asked = truth.moment();
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
-        register_watch_batch(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
+        register_watch_batch(truth, watch, step, asked)
+            .map_err(|full| Error::Overloaded(full.to_string()))?;
         anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
         tokio::task::consume_budget().await;
     }

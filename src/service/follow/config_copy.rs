@@ -10,12 +10,12 @@ use super::progress::SyncLoopKind;
 use super::sync_state::Md5Pair;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
-use crate::service::config::{PublishRequest, NewGrayVersion, RawConfigName};
+use crate::service::config::{NewGrayVersion, PublishRequest, RawConfigName};
 use client::{Attributes, Client, ClientError, Condition, Config, NewConfig as TheirNewConfig};
 use domain::config::VersionSelector;
 use domain::follow::Side;
 use domain::follow::{
-    LastSyncedMd5Pair, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, MAPPING_GROUP, SyncStep, is_conflict,
+    CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, LastSyncedMd5Pair, MAPPING_GROUP, SyncStep, is_conflict,
     merge_application_lists,
 };
 use domain::model::{ConfigKey, Md5};
@@ -178,7 +178,9 @@ impl SyncWorker {
         if self.task.decrypts || ours == Some(Md5::of(there.content.as_bytes())) {
             return Ok(Some(there));
         }
-        Ok(Some(client.fetch_stored_form(config_name_parts(key), there).await?))
+        Ok(Some(
+            client.fetch_stored_form(config_name_parts(key), there).await?,
+        ))
     }
 
     /// Publishes a config locally if it is unchanged since the two registries were compared. Returns whether

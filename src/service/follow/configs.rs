@@ -6,11 +6,11 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
+use super::full_listing::RelistDelays;
 use super::keys::config_name_parts;
-use super::pending_changes::{LocalChanges, ChangedKeySet};
+use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
-use super::full_listing::RelistDelays;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
@@ -19,7 +19,7 @@ use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
 use super::{Side, SyncKey, SyncRecord};
 use client::{Client, is_cipher_data_id};
-use domain::follow::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
+use domain::follow::{LOCAL_ONLY_REASON, LastSyncedMd5Pair, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
 /// Maximum number of new remote configs that are looked up individually instead of by a full listing.

@@ -16,7 +16,7 @@ use super::report::NAMES_MAX;
 use super::services::instance_endpoint;
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
-use client::{Client, SdkConfigRead, Product};
+use client::{Client, Product, SdkConfigRead};
 use domain::follow::{DifferenceTracker, Registered, describe_difference};
 use domain::model::{ConfigKey, ServiceKey};
 use domain::naming::Filter;
@@ -95,7 +95,9 @@ impl SyncWorker {
             .collect();
         let mut report = self.lock_report();
         for new in lines.iter().filter(|line| !report.differences.contains(line)) {
-            tracing::warn!("clients of the remote registry receive different data than clients of this cluster: {new}");
+            tracing::warn!(
+                "clients of the remote registry receive different data than clients of this cluster: {new}"
+            );
         }
         report.difference_count = differences.persistent_differences().count() as u64;
         report.differences = lines;
@@ -255,7 +257,9 @@ impl SyncWorker {
         let reason = match (theirs, ours) {
             (SdkConfigRead::Content(md5s), Some(ours)) if !md5s.contains(&ours) => "the content differs",
             (SdkConfigRead::Content(_), None) => "only the remote registry serves this config",
-            (SdkConfigRead::Missing, Some(_)) if !self.task.is_read_only => "only this cluster serves this config",
+            (SdkConfigRead::Missing, Some(_)) if !self.task.is_read_only => {
+                "only this cluster serves this config"
+            }
             _ => return Ok(None),
         };
         Ok(Some(reason.to_owned()))

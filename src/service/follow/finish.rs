@@ -80,7 +80,8 @@ impl RegistrySync {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
-        let standstill = (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
+        let standstill =
+            (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
         // During a live migration, report each item that failed to sync as a difference, even if no
         // consistency check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
@@ -252,7 +253,10 @@ impl SyncWorker {
         let follow = &self.services.follow;
         let mut notes = follow.stored_sync_records().await?;
         notes.retain(|about, note| self.task.owns_sync_record(about, *note));
-        if follow.supports_last_synced_state() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
+        if follow.supports_last_synced_state()
+            && self.task.phase == SyncPhase::Ending
+            && !self.task.is_read_only
+        {
             Box::pin(self.add_missing_sync_records(&mut notes)).await?;
         }
         follow.store_sync_records(self.final_sync_records(notes)).await?;
@@ -284,7 +288,9 @@ impl SyncWorker {
                 );
             }
         }
-        let theirs = RemoteServices::list(&mut tools.for_other_resource_kind()).await?.services;
+        let theirs = RemoteServices::list(&mut tools.for_other_resource_kind())
+            .await?
+            .services;
         for (service, here) in self.read_local_services(theirs.keys()) {
             let there = theirs
                 .get(&service)
@@ -296,8 +302,11 @@ impl SyncWorker {
                     .get(at)
                     .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
                 {
-                    let agreed =
-                        LastSyncedMd5Pair::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                    let agreed = LastSyncedMd5Pair::with_same_md5(instance_md5(
+                        it.weight,
+                        it.enabled,
+                        it.metadata.iter(),
+                    ));
                     notes.insert(
                         SyncKey::Persistent(service.clone(), at.clone()),
                         SyncRecord::for_current_task(agreed, None),

@@ -7,11 +7,11 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
+use super::full_listing::RelistDelays;
 use super::instance_counts::ServiceInstanceCounts;
-use super::pending_changes::{LocalChanges, ChangedKeySet};
+use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
-use super::full_listing::RelistDelays;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{RegistrySync, SyncKey, SyncRecord};
 use crate::service::base::error_mapping::table_read_error;
-use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry};
+use domain::follow::{LastSyncedEntry, LastSyncedMd5Pair, RegistryId};
 use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};
 
@@ -66,7 +66,10 @@ impl RegistrySync {
     ///
     /// # Errors
     /// The feature level is below 5, or the Raft write fails.
-    pub async fn store_last_synced_state(&self, mut entries: Vec<(SyncKey, Option<LastSyncedEntry>)>) -> Result<()> {
+    pub async fn store_last_synced_state(
+        &self,
+        mut entries: Vec<(SyncKey, Option<LastSyncedEntry>)>,
+    ) -> Result<()> {
         self.log
             .require_feature(Feature::SyncBase, "last-synced state records")?;
         if let Some((task, _)) = self.task_and_report()? {
@@ -98,7 +101,11 @@ impl RegistrySync {
     ///
     /// # Errors
     /// Same as [`RegistrySync::store_last_synced_state`].
-    pub async fn merge_last_synced_states(self: &Arc<Self>, aliases: &[RegistryId], registry: RegistryId) -> Result<()> {
+    pub async fn merge_last_synced_states(
+        self: &Arc<Self>,
+        aliases: &[RegistryId],
+        registry: RegistryId,
+    ) -> Result<()> {
         let mut base = self.load_last_synced_state().await?;
         base.retain(|entry| entry.registry != registry && aliases.contains(&entry.registry));
         if base.is_empty() {

@@ -31,8 +31,12 @@ impl SyncWorker {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
             let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
-                (Some(_), None) if was_on_both => deleted("the namespace was deleted locally, but kept in the remote registry"),
-                (None, Some(_)) if was_on_both => deleted("the namespace was deleted in the remote registry, but kept locally"),
+                (Some(_), None) if was_on_both => {
+                    deleted("the namespace was deleted locally, but kept in the remote registry")
+                }
+                (None, Some(_)) if was_on_both => {
+                    deleted("the namespace was deleted in the remote registry, but kept locally")
+                }
                 (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
                     let made = client.create_namespace(id.as_str(), &here.name, &here.description);

@@ -165,7 +165,9 @@ async fn open_worker(parts: &Arc<SyncDependencies>, task: &SyncTask) -> Result<A
         .task_and_report()?
         .map_or_else(SyncReport::default, |(_, report)| report);
     let follower = SyncWorker::open(parts, task.clone(), report, false).await;
-    Ok(follower.ok_or_else(|| Error::Internal("failed to read the last-synced state of the remote registry".to_owned()))?)
+    Ok(follower.ok_or_else(|| {
+        Error::Internal("failed to read the last-synced state of the remote registry".to_owned())
+    })?)
 }
 
 /// Sets the namespaces to compare, and returns those that were explicitly created in the remote registry.

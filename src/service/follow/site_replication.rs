@@ -61,7 +61,9 @@ impl RegistrySync {
 
 /// Returns whether the registry at this address is the cluster `id` itself. Other registries do not have this route.
 pub(in crate::service) async fn is_same_cluster(client: &mut Client, id: &str) -> bool {
-    query_source_cluster(client).await.is_ok_and(|site| site.cluster_id == id)
+    query_source_cluster(client)
+        .await
+        .is_ok_and(|site| site.cluster_id == id)
 }
 
 async fn query_source_cluster(client: &mut Client) -> client::Result<SiteInfo> {

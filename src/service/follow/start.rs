@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use super::preview::{Preview, preview};
 use super::{
-    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, sync_ownership, is_same_cluster, pool, site_replication,
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, is_same_cluster, pool, site_replication,
+    sync_ownership,
 };
 use crate::service::base::caller::Caller;
 use client::Client;
@@ -62,8 +63,7 @@ impl RegistrySync {
     /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
     /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
-        self.log
-            .require_feature(Feature::Sync, "registry sync tasks")?;
+        self.log.require_feature(Feature::Sync, "registry sync tasks")?;
         let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
         if task.requires_feature_level_4() {
@@ -129,7 +129,9 @@ impl RegistrySync {
                 task.address()
             )));
         }
-        Ok(sync_ownership::claiming_cluster(client).await?.unwrap_or_default())
+        Ok(sync_ownership::claiming_cluster(client)
+            .await?
+            .unwrap_or_default())
     }
 
     /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and

@@ -15,10 +15,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::error::Result;
-use super::pending_changes::{LocalChanges, ChangedKeySet};
+use super::full_listing::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
+use super::pending_changes::{ChangedKeySet, LocalChanges};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
-use super::full_listing::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
 use super::watch::{RemoteChangeWatcher, WatchableKey};
 use super::worker::SyncWorker;
 use domain::model::NamespaceId;
@@ -240,7 +240,9 @@ async fn sync_incrementally<S: SyncedKind>(
         if follower.task.is_read_only && !changed.is_empty() {
             // The data that was just read may come from a remote cluster that was just restored from a
             // backup, so verify its cluster ID.
-            follower.verify_sync_ownership(tools.pool.primary_client()?).await?;
+            follower
+                .verify_sync_ownership(tools.pool.primary_client()?)
+                .await?;
         }
         if let ComparisonScope::Changed(names) = &mut scope {
             names.extend(changed.into_iter().chain(due));

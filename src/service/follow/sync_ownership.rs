@@ -59,8 +59,9 @@ impl SyncWorker {
             // The marker config may have been deleted, so write it again.
             None => claim_registry(client, self.cluster_id()).await,
             Some(other) => {
-                let reason =
-                    format!("cluster {other} has taken over the registry sync, so this cluster has paused it");
+                let reason = format!(
+                    "cluster {other} has taken over the registry sync, so this cluster has paused it"
+                );
                 self.lock_report().displaced_by = other;
                 self.pause(reason).await
             }

@@ -8,7 +8,9 @@ use tokio::time::Instant;
 
 use super::error::SyncError;
 use super::keys::{config_path, service_path};
-use domain::follow::{LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
+use domain::follow::{
+    LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget,
+};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
 

@@ -170,7 +170,11 @@ impl<K: WatchableKey> RemoteChangeWatcher<K> {
         }
     }
 
-    async fn connect(self: &Arc<Self>, client: &mut Client, connections: &mut WatchConnections<K>) -> Result<()> {
+    async fn connect(
+        self: &Arc<Self>,
+        client: &mut Client,
+        connections: &mut WatchConnections<K>,
+    ) -> Result<()> {
         let mut listening = client
             .open_named_watch_connection(SYNC_CLIENT_VERSION, K::MODULE)
             .await?;

@@ -8,7 +8,7 @@ use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
 use crate::service::base::error_mapping::table_read_error;
-use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
+use crate::service::config::{Configs, NewGrayVersion, PublishRequest, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};

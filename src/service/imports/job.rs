@@ -172,7 +172,11 @@ impl ImportJobs {
         wanted: ImportFilter,
         options: ImportOptions,
     ) -> Result<()> {
-        if self.status().await.is_some_and(|job| job.state == JobState::Running) {
+        if self
+            .status()
+            .await
+            .is_some_and(|job| job.state == JobState::Running)
+        {
             return Err(already_running_error());
         }
         let job = Arc::new(ImportJob {

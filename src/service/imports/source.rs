@@ -99,7 +99,9 @@ impl ImportSource {
             }
             ImportSourceKind::Backup(route, token) => {
                 let unstored = |reason: &dyn fmt::Display| {
-                    SourceError::Unreadable(format!("failed to store the backup downloaded from the source registry: {reason}"))
+                    SourceError::Unreadable(format!(
+                        "failed to store the backup downloaded from the source registry: {reason}"
+                    ))
                 };
                 let mut room = BACKUP_SIZE_LIMITS.iter();
                 let room = room.find_map(|bytes| {

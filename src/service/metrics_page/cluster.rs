@@ -100,7 +100,11 @@ pub(in crate::service) fn render_queue_metrics(page: &mut MetricsWriter, queues:
 }
 
 /// Metrics of the peer connections. If a node ID is known with two incarnations, the newer one is shown.
-pub(in crate::service) fn render_peer_metrics(page: &mut MetricsWriter, peers: &[PeerConnectionStatus], unknown: u64) {
+pub(in crate::service) fn render_peer_metrics(
+    page: &mut MetricsWriter,
+    peers: &[PeerConnectionStatus],
+    unknown: u64,
+) {
     let mut shown: Vec<(String, &PeerConnectionStatus)> = Vec::new();
     for peer in peers {
         let id = peer.id.to_string();

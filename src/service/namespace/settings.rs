@@ -84,9 +84,10 @@ impl Services {
     ) -> Result<()> {
         let needs = match change.colour {
             Some(_) => AccessRequirement::Administrator,
-            None => {
-                AccessRequirement::Resource(Resource::all_in_namespace(Kind::Config, namespace.as_str()), Action::Write)
-            }
+            None => AccessRequirement::Resource(
+                Resource::all_in_namespace(Kind::Config, namespace.as_str()),
+                Action::Write,
+            ),
         };
         self.access.check_caller_permission(caller, &needs)?;
         self.configs

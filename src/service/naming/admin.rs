@@ -95,7 +95,8 @@ impl ServiceRegistry {
         }
         // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
         // cluster is removed only afterwards, so that consumers never see the service without it.
-        let before = |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
+        let before =
+            |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
@@ -484,7 +485,8 @@ impl ServiceRegistry {
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
         if self.service_kind(service) == Some(Kind::Persistent) {
-            self.log.check_namespace_writable(caller, &service.namespace_id())?;
+            self.log
+                .check_namespace_writable(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),

@@ -13,9 +13,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use super::instance_kind_mismatch_error;
 use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
-use super::instance_kind_mismatch_error;
 use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Filter, Instance, Timestamp};
@@ -26,7 +26,7 @@ use engine::discovery::{Discovery, Readiness};
 use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::NamingClientInfo;
-use engine::push::{NamingPush, ClientSubscriptions, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
+use engine::push::{ClientSubscriptions, NamingPush, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 

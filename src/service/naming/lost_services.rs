@@ -14,7 +14,7 @@ use tokio::sync::Notify;
 
 use super::subscribers::Subscribers;
 use crate::service::clients::Clients;
-use crate::service::peer_queries::{QueriedService, PeerQuery};
+use crate::service::peer_queries::{PeerQuery, QueriedService};
 use domain::access::{Resource, VisibilityFilter};
 use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use domain::naming::RegistryEvent;
@@ -313,7 +313,11 @@ mod tests {
         }
         list.resolve_outage(&service("quick"), 21, OutageResolution::Recovered);
         list.resolve_outage(&service("a"), RECONNECT_GRACE_MS, OutageResolution::Recovered);
-        list.resolve_outage(&service("b"), 10 + RECONNECT_GRACE_MS, OutageResolution::Dismissed);
+        list.resolve_outage(
+            &service("b"),
+            10 + RECONNECT_GRACE_MS,
+            OutageResolution::Dismissed,
+        );
         let told = |from_ms, now_ms| -> Vec<_> {
             let all = list.outages_since(from_ms, now_ms).into_iter();
             all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))

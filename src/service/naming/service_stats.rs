@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::subscribers::Subscribers;
-use crate::service::peer_queries::{QueriedService, PeerQuery};
+use crate::service::peer_queries::{PeerQuery, QueriedService};
 use domain::model::ServiceKey;
 use engine::clock;
 

@@ -20,7 +20,7 @@ use super::subscribers::Subscribers;
 use domain::model::ServiceKey;
 use domain::naming::Timestamp;
 use engine::clock;
-use engine::push::{ItemSelection, DirtyItems, Outbox, PushRetryPolicy, InFlightPushes, WatcherTask};
+use engine::push::{DirtyItems, InFlightPushes, ItemSelection, Outbox, PushRetryPolicy, WatcherTask};
 use engine::shared_json::SharedJson;
 
 /// Sends messages to a client.
@@ -229,9 +229,7 @@ fn enqueue_service(
     outbox: &mut Outbox<WatcherTask>,
 ) {
     match client.earliest_push_time(&service) {
-        Some(at) if at > clock::now() => {
-            outbox.enqueue_delayed(WatcherTask::Service(service), since, at)
-        }
+        Some(at) if at > clock::now() => outbox.enqueue_delayed(WatcherTask::Service(service), since, at),
         Some(_) => outbox.enqueue(WatcherTask::Service(service), since),
         None => {}
     }

@@ -184,8 +184,7 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     let (mut is_changed, mut rows) = (true, 0);
     state.for_each_audit_row(None, |_, record| {
         rows += 1;
-        let is_about_it =
-            Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
+        let is_about_it = Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
             "proposal.open" if is_about_it => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}

@@ -18,8 +18,8 @@ use super::message::{self, CHANGES_MAX};
 use super::sender::{ReceiverResponse, WebhookSender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
-use crate::service::base::failure_log::FailureLog;
 use crate::service::base::error_mapping::table_read_error;
+use crate::service::base::failure_log::FailureLog;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
@@ -94,7 +94,11 @@ fn matching_audit_rows(
     };
     let mut selected = Vec::new();
     for (number, record) in rows {
-        selected.extend(filter.filter_audit_row(record, proposed)?.map(|record| (number, record)));
+        selected.extend(
+            filter
+                .filter_audit_row(record, proposed)?
+                .map(|record| (number, record)),
+        );
     }
     Ok(selected)
 }
@@ -154,7 +158,12 @@ impl WebhookDeliveryState {
         Ok(before.or_else(|| Some(WebhookDeliveryState::new(webhooks, number, hook, progress))))
     }
 
-    fn new(webhooks: &Webhooks, number: u32, hook: Webhook, progress: DeliveryPosition) -> WebhookDeliveryState {
+    fn new(
+        webhooks: &Webhooks,
+        number: u32,
+        hook: Webhook,
+        progress: DeliveryPosition,
+    ) -> WebhookDeliveryState {
         let now = clock::now();
         WebhookDeliveryState {
             number,

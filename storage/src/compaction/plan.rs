@@ -69,10 +69,12 @@ impl LevelStats {
             return Some(CompactionPlan::All);
         }
         let bytes_due = match is_tight {
-            true => (all - self.run_bytes).clamp(CONSTRAINED_COMPACTION_BYTES_MIN, CONSTRAINED_COMPACTION_BYTES_MAX),
+            true => (all - self.run_bytes)
+                .clamp(CONSTRAINED_COMPACTION_BYTES_MIN, CONSTRAINED_COMPACTION_BYTES_MAX),
             false => COMPACTION_TRIGGER_BYTES,
         };
-        (self.runs >= COMPACTION_TRIGGER_RUNS || self.run_bytes >= bytes_due).then(|| self.default_compaction_plan())
+        (self.runs >= COMPACTION_TRIGGER_RUNS || self.run_bytes >= bytes_due)
+            .then(|| self.default_compaction_plan())
     }
 
     /// Whether a short compaction would substantially reduce the memory use of scans. `largest_bytes` sums the largest
@@ -134,7 +136,10 @@ mod tests {
             levels(32, 1, 500).plan_compaction(None, false, TABLE_WRITE_TIME),
             Some(CompactionPlan::All)
         );
-        assert_eq!(levels(4, 80, 40).plan_compaction(None, false, TABLE_WRITE_TIME), None);
+        assert_eq!(
+            levels(4, 80, 40).plan_compaction(None, false, TABLE_WRITE_TIME),
+            None
+        );
         assert_eq!(
             levels(4, 80, 40).plan_compaction(None, true, TABLE_WRITE_TIME),
             Some(CompactionPlan::All)
@@ -163,6 +168,9 @@ mod tests {
         );
         assert_eq!(levels(1, 1, 500).plan_compaction(None, false, later), None);
         assert_eq!(levels(1, 1, 3_000).plan_compaction(Some(0), false, later), None);
-        assert_eq!(levels(0, 0, 500).plan_compaction(Some(400 * MIB), false, later), None);
+        assert_eq!(
+            levels(0, 0, 500).plan_compaction(Some(400 * MIB), false, later),
+            None
+        );
     }
 }

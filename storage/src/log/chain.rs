@@ -62,7 +62,9 @@ impl LogScan {
         }
         let (entry, length) = codec::decode(value).map_err(|error| format!("entry {key}: {error}"))?;
         if entry.id.index != expected || length != value.len() {
-            return Err(format!("the log record stored at index {key} contains a different entry"));
+            return Err(format!(
+                "the log record stored at index {key} contains a different entry"
+            ));
         }
         if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
             return Err(format!(

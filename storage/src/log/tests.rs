@@ -66,7 +66,10 @@ fn log_without_worker_writes_no_table() {
     assert!(!crate::data_dir::has_tables(&wal.dir).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
     assert_eq!(
-        wal.scan_and_verify_entries(LogBase::default(), Index(20)).last.id.index,
+        wal.scan_and_verify_entries(LogBase::default(), Index(20))
+            .last
+            .id
+            .index,
         Index(20)
     );
 }

@@ -10,12 +10,12 @@ use super::OpenContext;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
-use crate::recovery_finding::RecoveryFinding;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
 use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
+use crate::recovery_finding::RecoveryFinding;
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 
@@ -106,7 +106,12 @@ impl OpenContext {
 
     /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
     /// corruption explains it.
-    fn scan_and_verify_entries(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<LogScan, StorageError> {
+    fn scan_and_verify_entries(
+        &self,
+        wal: &Wal,
+        base: LogBase,
+        damage: Option<&str>,
+    ) -> Result<LogScan, StorageError> {
         let mut chain = wal.scan_and_verify_entries(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
             let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;

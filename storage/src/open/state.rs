@@ -6,8 +6,8 @@ use super::OpenContext;
 use super::log::RecoveredLog;
 use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
-use crate::recovery_finding::RecoveryFinding;
 use crate::journal::{self, DatabaseKind};
+use crate::recovery_finding::RecoveryFinding;
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 use crate::{StateLayout, dir, membership};
@@ -49,7 +49,9 @@ impl OpenContext {
         }) {
             Ok(Some(tables)) => Ok(Ok(tables)),
             Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
-            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} record in the state tables is corrupt"))),
+            Err(StorageError::StateRecord { what }) => {
+                Ok(Err(format!("the {what} record in the state tables is corrupt")))
+            }
             Err(error) if error.is_os_error() => Err(error.into()),
             Err(error) => match survey.verify()?.join("; ") {
                 damage if damage.is_empty() => Err(error.into()),
@@ -133,7 +135,11 @@ impl OpenContext {
     }
 
     /// Completes a snapshot installation that was interrupted by a crash.
-    fn finish_snapshot_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
+    fn finish_snapshot_install(
+        &mut self,
+        log: &mut RecoveredLog,
+        tables: Tables,
+    ) -> Result<Tables, OpenError> {
         let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);
         };

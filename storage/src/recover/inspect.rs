@@ -5,12 +5,12 @@ use std::path::Path;
 
 use raft::{Configuration, Index, Member, NodeId};
 
+use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
-use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 
@@ -158,7 +158,10 @@ impl fmt::Display for Inspection {
                 && last < mark.synced.id.index
                 && mark.snapshot != mark.synced.id
             {
-                writeln!(f, "log: SUSPECT: acknowledged entries are missing from the end of the Raft log")?;
+                writeln!(
+                    f,
+                    "log: SUSPECT: acknowledged entries are missing from the end of the Raft log"
+                )?;
             }
         }
         fmt_journal_scan(f, "log", &self.log)?;
@@ -200,7 +203,15 @@ fn fmt_checkpoint(f: &mut fmt::Formatter<'_>, mark: &LogCheckpoint, one_bad: boo
             "; SUSPECT since start count {since}: acknowledged entries may be missing"
         )?;
     }
-    writeln!(f, "{}", if one_bad { "; one of the two checkpoint copies is unreadable" } else { "" })
+    writeln!(
+        f,
+        "{}",
+        if one_bad {
+            "; one of the two checkpoint copies is unreadable"
+        } else {
+            ""
+        }
+    )
 }
 
 fn fmt_journal_scan(f: &mut fmt::Formatter<'_>, name: &str, scan: &JournalRepairs) -> fmt::Result {

@@ -6,12 +6,12 @@ use std::path::{Path, PathBuf};
 use raft::Boot;
 
 use super::{RecoveryReport, build_report};
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::DatabaseKind;
-use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 
@@ -137,7 +137,9 @@ fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(Path
         .iter()
         .find(|name| !names.contains(name) || kind_of(name).is_none())
     {
-        return Err(lacks(format!("quarantined log or state directory named {unknown}")));
+        return Err(lacks(format!(
+            "quarantined log or state directory named {unknown}"
+        )));
     }
     let candidates = if wanted.is_empty() { &names } else { wanted };
     let newest = |kind| {

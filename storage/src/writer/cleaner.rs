@@ -57,7 +57,11 @@ impl LogCleaner {
     /// The error that terminated the thread early, if any.
     pub(super) fn failure(&mut self) -> Option<StorageError> {
         let thread = self.thread.take_if(|thread| thread.is_finished())?;
-        let panicked = |_| Some(StorageError::Panicked("the thread that deletes compacted log files panicked".into()));
+        let panicked = |_| {
+            Some(StorageError::Panicked(
+                "the thread that deletes compacted log files panicked".into(),
+            ))
+        };
         thread.join().map_or_else(panicked, Result::err)
     }
 }

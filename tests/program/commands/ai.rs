@@ -129,7 +129,11 @@ fn import_and_export_include_prompts_and_skills() {
         };
         assert_eq!(copy_with(&["--dry-run"])["counts"]["created"], 7, "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
-        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
+        assert_eq!(
+            prompt_and_skill_state(copy),
+            prompt_and_skill_state(&node),
+            "{command:?}"
+        );
         assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
         send_request(
             copy,
@@ -142,7 +146,11 @@ fn import_and_export_include_prompts_and_skills() {
             1,
             "{command:?}"
         );
-        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
+        assert_eq!(
+            prompt_and_skill_state(copy),
+            prompt_and_skill_state(&node),
+            "{command:?}"
+        );
     }
     let output = run(dir, &["export", "r-nacos", "all.data"]);
     assert!(

@@ -102,7 +102,10 @@ fn r_nacos_export_file_is_imported_completely() {
     let changed = "/nacos/v1/cs/configs?dataId=application.properties&group=DEFAULT_GROUP&content=mine";
     assert_eq!(node.send_request("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
-    assert_eq!(items_with_outcome(&run_and_parse_report(dir, &import), "kept"), kept);
+    assert_eq!(
+        items_with_outcome(&run_and_parse_report(dir, &import), "kept"),
+        kept
+    );
     // Only the local side has changed since the import, so this is a conflict only if the last-synced state is ignored.
     let import = [&import[..], &["--ignore-base"]].concat();
     let aborted = run_and_parse_report(dir, &[&import[..], &["--policy", "abort"]].concat());

@@ -111,7 +111,10 @@ impl<'a> ServerFixture<'a> {
             line = line.replace("$PROPOSAL", &newest.expect("a proposal").to_string());
         }
         if line.contains("$VERSION") {
-            let oldest = self.listed_ids("config history a.yaml -n prod --json").into_iter().min();
+            let oldest = self
+                .listed_ids("config history a.yaml -n prod --json")
+                .into_iter()
+                .min();
             line = line.replace("$VERSION", &oldest.expect("a version").to_string());
         }
         line.replace("$OTHER", &format!("http://{}", other.node.http_address()))

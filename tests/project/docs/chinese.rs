@@ -9,7 +9,9 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::pages::{anchors, checksum, headings, markdown_pages, read, repository_root, guide_and_operations_pages};
+use super::pages::{
+    anchors, checksum, guide_and_operations_pages, headings, markdown_pages, read, repository_root,
+};
 
 /// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages
 /// must be translated.
@@ -50,7 +52,10 @@ fn chinese_pages_match_sources() {
 #[test]
 fn each_chinese_page_links_to_source() {
     let translations = translations();
-    for page in markdown_pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
+    for page in markdown_pages()
+        .into_keys()
+        .filter(|page| page.starts_with("docs/zh"))
+    {
         assert!(
             translations.iter().any(|(known, _)| page == Path::new(known)),
             "{} has no English source",

@@ -4,7 +4,7 @@ use std::path::Path;
 
 use regex::Regex;
 
-use super::pages::{markdown_pages, read, guide_and_operations_pages, write};
+use super::pages::{guide_and_operations_pages, markdown_pages, read, write};
 
 const SUMMARY: &str = "docs/SUMMARY.md";
 
@@ -52,7 +52,10 @@ fn site_summary_matches_indexes() {
 #[test]
 fn every_page_is_in_its_index_once() {
     let summary = build_table_of_contents();
-    for page in markdown_pages().into_keys().filter(|page| page != Path::new(SUMMARY)) {
+    for page in markdown_pages()
+        .into_keys()
+        .filter(|page| page != Path::new(SUMMARY))
+    {
         if let Ok(page) = page.strip_prefix("docs") {
             let count = summary.matches(&format!("]({})", page.display())).count();
             assert_eq!(count, 1, "list {} once in its index", page.display());
@@ -63,7 +66,10 @@ fn every_page_is_in_its_index_once() {
 /// The site contains only `docs`, so a link to any other file would be broken there.
 #[test]
 fn links_stay_inside_manual() {
-    for (page, text) in markdown_pages().iter().filter(|(page, _)| page.starts_with("docs")) {
+    for (page, text) in markdown_pages()
+        .iter()
+        .filter(|(page, _)| page.starts_with("docs"))
+    {
         let to_root = format!("]({}", "../".repeat(page.components().count() - 1));
         assert!(
             !text.contains(&to_root),

@@ -76,8 +76,8 @@ fn files_cited_in_pages_exist() {
         let text = read(&page);
         for word in text.split('`').skip(1).step_by(2).flat_map(str::split_whitespace) {
             let first = word.split_once('/').map_or("", |(first, _)| first);
-            let is_path =
-                !["", ".", "..", "target", "nacos_db"].contains(&first) && repository_root().join(first).is_dir();
+            let is_path = !["", ".", "..", "target", "nacos_db"].contains(&first)
+                && repository_root().join(first).is_dir();
             // Capital letters and these characters mark a placeholder.
             let is_pattern = word.contains(['*', '{', '<', '$', ':', '…'])
                 || ["NAME", "TARGET"].iter().any(|part| word.contains(part));

@@ -19,7 +19,8 @@ pub(crate) fn repository_root() -> &'static Path {
 
 pub(crate) fn read(file: impl AsRef<Path>) -> String {
     let (file, _reading) = (file.as_ref(), FILES_LOCK.read());
-    fs::read_to_string(repository_root().join(file)).unwrap_or_else(|error| panic!("{}: {error}", file.display()))
+    fs::read_to_string(repository_root().join(file))
+        .unwrap_or_else(|error| panic!("{}: {error}", file.display()))
 }
 
 pub(crate) fn write(file: &str, text: &str) {

@@ -359,7 +359,11 @@ async fn check_sync_routes(api: &mut ValidatingClient, remote: &TestServer) {
 }
 
 /// Logs in with an external account whose name collides with a local user.
-async fn check_external_account_routes(api: &mut ValidatingClient, server: &TestServer, provider: &MockProvider) {
+async fn check_external_account_routes(
+    api: &mut ValidatingClient,
+    server: &TestServer,
+    provider: &MockProvider,
+) {
     provider.set_claims(json!({"sub": "1", "preferred_username": "ann"}));
     let redirect = server.get("/v3/auth/oidc/login?here=1").await;
     let cookie = redirect

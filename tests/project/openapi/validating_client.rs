@@ -155,7 +155,12 @@ impl ValidatingClient {
 
     /// Checks that the server rejects a request if a required parameter is missing, or if a number or boolean
     /// is replaced with text.
-    async fn check_invalid_parameters(&mut self, own: &'static Operation, params: &[(&str, &str)], body: &Value) {
+    async fn check_invalid_parameters(
+        &mut self,
+        own: &'static Operation,
+        params: &[(&str, &str)],
+        body: &Value,
+    ) {
         for it in parameters(own) {
             let others: Vec<_> = params
                 .iter()

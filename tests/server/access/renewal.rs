@@ -5,7 +5,7 @@ use std::sync::Arc;
 use domain::access::{Claims, TokenKeys};
 use serde_json::Value;
 
-use support::accounts::{PASSWORD, admin_token, create_user, login_form, server_with_auth, access_token_for};
+use support::accounts::{PASSWORD, access_token_for, admin_token, create_user, login_form, server_with_auth};
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
 

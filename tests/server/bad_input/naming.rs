@@ -1,6 +1,6 @@
 //! Invalid requests to the routes of the service registry.
 
-use super::cases::{InvalidRequestCase, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
+use super::cases::{ILLEGAL_CHARACTERS_MESSAGE, InvalidRequestCase, RouteCases, case, string_of_length};
 
 /// Invalid service names, which every route rejects. `rest` has the other required parameters.
 fn invalid_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {

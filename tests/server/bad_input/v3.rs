@@ -1,7 +1,7 @@
 //! Invalid requests to the API v2 and v3 routes that have no v1 naming equivalent: configs, imports, quotas
 //! and the cluster.
 
-use super::cases::{InvalidRequestCase, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
+use super::cases::{ILLEGAL_CHARACTERS_MESSAGE, InvalidRequestCase, RouteCases, case, string_of_length};
 
 fn route_cases(method: &'static str, path: &'static str, cases: Vec<InvalidRequestCase>) -> RouteCases {
     RouteCases {
@@ -59,7 +59,10 @@ pub(crate) fn invalid_config_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     ]
 }
 
-fn extend_cases(mut cases: Vec<InvalidRequestCase>, more: impl IntoIterator<Item = InvalidRequestCase>) -> Vec<InvalidRequestCase> {
+fn extend_cases(
+    mut cases: Vec<InvalidRequestCase>,
+    more: impl IntoIterator<Item = InvalidRequestCase>,
+) -> Vec<InvalidRequestCase> {
     cases.extend(more);
     cases
 }

@@ -133,7 +133,10 @@ fn diff_headers(
 ) -> Vec<String> {
     let unstable = recorded.string_list("unstable_headers");
     let mut differences = Vec::new();
-    for name in json_strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
+    for name in json_strings(&case.0["hdrs"])
+        .iter()
+        .map(|name| name.to_lowercase())
+    {
         if lenient && name != "content-md5" {
             continue;
         }

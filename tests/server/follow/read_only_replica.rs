@@ -258,9 +258,13 @@ async fn existing_local_data_is_not_lost() {
     let elsewhere = "/nacos/v1/cs/configs?tenant=unnamed&group=g&dataId=a";
     request(&first, "POST", &format!("{elsewhere}&content=1")).await;
     wait_until("it follows", async || {
-        send_request(second.address(), "POST", &sync_request_path(&first, "dev,unnamed"))
-            .await
-            .status
+        send_request(
+            second.address(),
+            "POST",
+            &sync_request_path(&first, "dev,unnamed"),
+        )
+        .await
+        .status
             == 200
     })
     .await;

@@ -36,8 +36,12 @@ async fn users_see_changes_of_readable_items() {
             .await;
     }
     for kind in ["mcp", "agent", "prompt"] {
-        site.change_ai_registry(&site.admin, "POST", &ai_publish_path(kind, "prod", "1.1.0", "10.0.0.1"))
-            .await;
+        site.change_ai_registry(
+            &site.admin,
+            "POST",
+            &ai_publish_path(kind, "prod", "1.1.0", "10.0.0.1"),
+        )
+        .await;
     }
     site.change_ai_registry(
         &site.admin,

@@ -145,7 +145,10 @@ async fn dry_run_matches_real_run() {
 
 /// Returns the method and target of a random change to the MCP server, the agent or the prompt `pay`.
 fn random_ai_request(rng: &mut StdRng) -> (&'static str, String) {
-    let (namespace, version) = (pick_random(rng, &NAMESPACES), pick_random(rng, &["1.0.0", "1.0.1", "2.0.0"]));
+    let (namespace, version) = (
+        pick_random(rng, &NAMESPACES),
+        pick_random(rng, &["1.0.0", "1.0.1", "2.0.0"]),
+    );
     let (kind, text) = (
         pick_random(rng, &["mcp", "agent", "prompt"]),
         pick_random(rng, &["10.0.0.1", "10.0.0.2"]),

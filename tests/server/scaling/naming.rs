@@ -121,7 +121,10 @@ async fn isolated_node_serves_registrations_heartbeats_and_queries() {
 async fn wait_until_accepted(address: SocketAddr) -> Client {
     wait_until("it takes clients", async || {
         let mut client = Client::connect(address).await;
-        let codes = client.call_with_type("ServerCheckRequest", b"{}").await.result_and_error_code();
+        let codes = client
+            .call_with_type("ServerCheckRequest", b"{}")
+            .await
+            .result_and_error_code();
         (codes == (200, 0)).then_some(client)
     })
     .await

@@ -37,7 +37,13 @@ async fn members_are_listed_until_removed() {
     cluster.add(start(first, Some("a:1")).await);
     wait_for_server_list(cluster.node(1), "a:1\n").await;
     for (id, address) in [(2, "b:2"), (3, "c:3")] {
-        cluster.add(start(Node::with_empty_data_dir(id).with_join_address(cluster.peer_address()), Some(address)).await);
+        cluster.add(
+            start(
+                Node::with_empty_data_dir(id).with_join_address(cluster.peer_address()),
+                Some(address),
+            )
+            .await,
+        );
     }
     cluster.wait_for_voters(&[1, 2, 3]).await;
     for id in 1..=3 {

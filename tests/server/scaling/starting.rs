@@ -49,7 +49,10 @@ async fn assert_never_reports_not_found(address: SocketAddr, name: &str) {
     };
     with_timeout("it catches up", knows).await;
     // The service registry may become ready slightly later than configs.
-    wait_until("it is ready", async || readiness_status(address, "x").await == 200).await;
+    wait_until("it is ready", async || {
+        readiness_status(address, "x").await == 200
+    })
+    .await;
 }
 
 /// Returns the readiness status for a client with this user agent.

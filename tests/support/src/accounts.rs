@@ -68,7 +68,9 @@ pub async fn create_user(
     );
     let role = format!("role=of-{name}&username={name}");
     assert_eq!(
-        post_with_token(server, "/nacos/v1/auth/roles", &role, admin).await.status,
+        post_with_token(server, "/nacos/v1/auth/roles", &role, admin)
+            .await
+            .status,
         200
     );
     let permission = format!("role=of-{name}&resource={resource}&action={action}");

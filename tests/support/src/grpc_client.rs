@@ -105,7 +105,12 @@ impl Client {
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
         wait_until("the node accepts clients", async || {
-            client.call(&ServerCheckRequest::default()).await.result_and_error_code().0 != 300
+            client
+                .call(&ServerCheckRequest::default())
+                .await
+                .result_and_error_code()
+                .0
+                != 300
         })
         .await;
         let mut stream = client.open_stream().await;

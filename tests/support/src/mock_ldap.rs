@@ -243,7 +243,9 @@ fn encode_entry(entry: &MockEntry, wanted: &[String]) -> Vec<u8> {
 fn matches_filter((kind, content): (u8, &[u8]), entry: &MockEntry, all: &[MockEntry]) -> bool {
     let is_value = |name: &str, wanted: &str| {
         let wanted = wanted.to_lowercase();
-        entry.attribute_values(name).any(|value| value.to_lowercase() == wanted)
+        entry
+            .attribute_values(name)
+            .any(|value| value.to_lowercase() == wanted)
     };
     match kind {
         0xa0 => split_elements(content)

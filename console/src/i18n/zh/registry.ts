@@ -26,7 +26,7 @@ export const registry: Record<string, string> = {
   'this cluster is already syncing with another registry; finish that sync first': '本集群正在同步另一个注册中心，请先完成',
   'this cluster is not syncing with another registry': '本集群没有同步其他注册中心',
   'the registry sync cannot end until its mirrored instances and sync state are removed': '同步尚未完全结束',
-  'invalid value {} for from: expected `nacos` or `r-nacos`': 'from 应为 `nacos` 或 `r-nacos`，而不是 {1}',
+  'invalid value {} for the parameter `from`: expected `nacos` or `r-nacos`': 'from 应为 `nacos` 或 `r-nacos`，而不是 {1}',
   'the URL is longer than {} bytes': '地址超过 {1} 字节',
   'an import is already running: wait for it to finish, or cancel it': '已有导入正在进行：请等待其结束，或将其停止',
   'the source has more than {} items: use `rnacos import`': '来源的内容超过 {1} 项：请使用 `rnacos import`',

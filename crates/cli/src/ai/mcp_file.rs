@@ -220,7 +220,8 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let given =
         addresses(server).filter(|given| !given.is_empty() && string_field(server, "protocol").is_some());
     let mut derived = server.clone();
-    let Some(given) = given.filter(|_| matches!(add_endpoints_from_remotes(&mut derived), Ok(Some(_)))) else {
+    let Some(given) = given.filter(|_| matches!(add_endpoints_from_remotes(&mut derived), Ok(Some(_))))
+    else {
         return Ok(());
     };
     let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; \

@@ -130,7 +130,10 @@ impl Promotion {
         {
             self.unchanged_count += 1;
         } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
-            let reason = format!("version {} is still a draft in namespace {}", draft.version, self.to);
+            let reason = format!(
+                "version {} is still a draft in namespace {}",
+                draft.version, self.to
+            );
             self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
         } else {
             self.steps.push(PromotedVersion {

@@ -5,11 +5,11 @@ use std::time::Duration;
 
 use super::{config_key, full_name};
 use crate::arguments::config::ConfigName;
-use crate::typo_hints::missing_config_message;
 use crate::output::warn;
 use crate::progress::{Progress, Unit};
+use crate::typo_hints::missing_config_message;
 use crate::{CommandResult, Context, Output};
-use client::{ResourceKey, Listener, Listeners};
+use client::{Listener, Listeners, ResourceKey};
 use domain::model::Md5;
 use engine::clock;
 

@@ -168,9 +168,11 @@ impl PublishPlan {
         }
         let has_text = desired.has_same_content(&current);
         let differences = match &current.attributes {
-            Some(known) if has_attributes => {
-                desired.attributes.clone().with_fallback(known).differing_attribute_names(known)
-            }
+            Some(known) if has_attributes => desired
+                .attributes
+                .clone()
+                .with_fallback(known)
+                .differing_attribute_names(known),
             _ => Vec::new(),
         };
         if has_text && differences.is_empty() {
@@ -272,7 +274,11 @@ impl PublishPlan {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;
             }
-            match context.client.get_config((namespace, &one.group, &one.data_id)).await {
+            match context
+                .client
+                .get_config((namespace, &one.group, &one.data_id))
+                .await
+            {
                 Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", one.name())),
                 found => drop(found?),
             }
@@ -420,7 +426,10 @@ async fn execute_plan(
     if is_new {
         context.client.create_namespace(namespace, namespace, "").await?;
     }
-    match plan.publish_in_batches(&mut context, namespace, how.message, route).await? {
+    match plan
+        .publish_in_batches(&mut context, namespace, how.message, route)
+        .await?
+    {
         Some(released) => return Ok(done(&context, &released)),
         None if route.needs_login() => return Err(unsupported_release_mode_error()),
         None => {}

@@ -175,7 +175,8 @@ async fn last_release(
         let changes = context.client.fetch_config_history(key).await?;
         let changes = changes.into_iter().filter(|change| !change.is_variant);
         let mut changes = changes.enumerate();
-        let Some((position, change)) = changes.find(|(_, change)| message_contains_reason(&change.message, message))
+        let Some((position, change)) =
+            changes.find(|(_, change)| message_contains_reason(&change.message, message))
         else {
             continue;
         };

@@ -162,7 +162,8 @@ pub(super) async fn put_file(mut context: Context, command: &PutCommand) -> Comm
     };
     let before = context.client.list_config_listeners(config_key(name)).await?;
     let mut output = put(&mut context, name, &new, how).await?;
-    let arrived = delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
+    let arrived =
+        delivery::wait_for_listeners(context, config_key(name), &file.text, seconds, &before).await?;
     output.text.extend_from_slice(&arrived.text);
     output.exit = arrived.exit;
     Ok(output)
@@ -188,7 +189,12 @@ pub(super) async fn rollback(
     how: ChangeOptions<'_>,
 ) -> CommandResult {
     let (content, attributes) = match version {
-        Some(version) => context.client.fetch_history_version(config_key(name), version).await?,
+        Some(version) => {
+            context
+                .client
+                .fetch_history_version(config_key(name), version)
+                .await?
+        }
         None => previous_version(&mut context, name).await?,
     };
     let new = NewContent {
@@ -260,7 +266,8 @@ async fn put(
             Err(Failure::Client(ClientError::Conflict(reason)))
                 if new.if_md5.is_none() && !context.is_protected =>
             {
-                let before = std::mem::replace(&mut known, context.client.get_config(config_key(name)).await?);
+                let before =
+                    std::mem::replace(&mut known, context.client.get_config(config_key(name)).await?);
                 // Proposals can also fail with other conflicts, which a retry does not resolve.
                 if how.release_options.becomes_proposal() && before == known {
                     return Err(ClientError::Conflict(reason).into());

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use client::{AuthListKind, Client, ClientError, ServerInfo};
 use migration::item::{Permission, Role};
-use migration::report::{ItemImportResult, Outcome};
 use migration::remote_writes;
+use migration::report::{ItemImportResult, Outcome};
 use serde_json::Value;
 
 /// The users, roles and permissions that the registry had when the export started.
@@ -24,8 +24,14 @@ impl Accounts {
     /// the later write reports the error.
     pub(super) async fn read(client: &mut Client, server_info: ServerInfo) -> Accounts {
         Accounts {
-            users: client.fetch_auth_list(AuthListKind::Users).await.unwrap_or_default(),
-            roles: client.fetch_auth_list(AuthListKind::Roles).await.unwrap_or_default(),
+            users: client
+                .fetch_auth_list(AuthListKind::Users)
+                .await
+                .unwrap_or_default(),
+            roles: client
+                .fetch_auth_list(AuthListKind::Roles)
+                .await
+                .unwrap_or_default(),
             permissions: client
                 .fetch_auth_list(AuthListKind::Permissions)
                 .await

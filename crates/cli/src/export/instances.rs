@@ -11,10 +11,10 @@ use client::{Address, Client, ClientError, Instance as Listed};
 use domain::follow::instance_md5;
 use domain::model::{Md5, address};
 use migration::item::{Instance, Item};
-use migration::live_server::SourceProduct;
-use migration::report::{ItemImportResult, Outcome, Report};
 use migration::last_synced::{Drift, md5_of_instance};
+use migration::live_server::SourceProduct;
 use migration::remote_writes;
+use migration::report::{ItemImportResult, Outcome, Report};
 
 use super::target::decide_outcome;
 

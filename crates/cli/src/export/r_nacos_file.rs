@@ -21,7 +21,7 @@ use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::item::SourceEvent;
 use migration::live_server::read_data_missing_from_backup;
-use migration::r_nacos::{ItemWriteResult, ExportFileWriter};
+use migration::r_nacos::{ExportFileWriter, ItemWriteResult};
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::read_blocking;
 

@@ -8,9 +8,9 @@ use domain::follow::SyncKey;
 use domain::model::Md5;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, Name, SkippedItem, SourceEvent};
+use migration::last_synced::{md5_of_instance, sync_key_and_md5};
 use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::last_synced::{sync_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
@@ -142,10 +142,12 @@ impl RemoteOnlyScan<'_> {
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
         let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
-            (Item::Config(it), Some((_, agreed))) => match self.target_client.get_config(it.name.key()).await? {
-                Some(there) => remote_config_md5(&there, [agreed]) == agreed,
-                None => true,
-            },
+            (Item::Config(it), Some((_, agreed))) => {
+                match self.target_client.get_config(it.name.key()).await? {
+                    Some(there) => remote_config_md5(&there, [agreed]) == agreed,
+                    None => true,
+                }
+            }
             (Item::Instance(it), Some((_, agreed))) => md5_of_instance(it) == agreed,
             (Item::Config(it), None) if !self.base.exists() => {
                 return self.deletion_from_history(&it.name, false).await;
@@ -194,7 +196,10 @@ impl RemoteOnlyScan<'_> {
                 if let Some((about, _)) = sync_key_and_md5(item).filter(|_| !self.dry_run) {
                     self.base.update(about, None);
                 }
-                ItemImportResult::new(Outcome::Changed, "deleted from the target registry to match the source")
+                ItemImportResult::new(
+                    Outcome::Changed,
+                    "deleted from the target registry to match the source",
+                )
             }
             Err(error @ ClientError::Unreachable(_)) => return Err(error),
             Err(error) => ItemImportResult::new(Outcome::Refused, error.to_string()),

@@ -16,12 +16,12 @@ use domain::ai::resource;
 use domain::follow::LastSyncedMd5Pair;
 use domain::model::Md5;
 use migration::item::{
-    Config, GrayVersionItem, Item, Name, Namespace, Service, namespace_or_empty, is_import_message,
+    Config, GrayVersionItem, Item, Name, Namespace, Service, is_import_message, namespace_or_empty,
 };
-use migration::live_server::SourceProduct;
-use migration::report::{ItemImportResult, Outcome, Report};
 use migration::last_synced::{Drift, sync_key_and_md5};
+use migration::live_server::SourceProduct;
 use migration::remote_writes;
+use migration::report::{ItemImportResult, Outcome, Report};
 
 pub(super) struct TargetRegistry {
     pub(super) client: Client,
@@ -162,7 +162,9 @@ impl TargetRegistry {
                 done
             }
             Item::Resource(it) => {
-                match super::prompts_and_skills::export_version(&mut self.client, it, overwrites, dry_run).await {
+                match super::prompts_and_skills::export_version(&mut self.client, it, overwrites, dry_run)
+                    .await
+                {
                     // Permissions for the AI registry are granted separately from all others.
                     Err(ClientError::NotAllowed(reason)) => rejected_result(&reason),
                     done => done,
@@ -208,7 +210,9 @@ impl TargetRegistry {
         let is_nacos = self.kind == SourceProduct::Nacos;
         let there = self.namespaces.get(&it.id);
         let exists = LastSyncedMd5Pair::NAMESPACE_EXISTS.local;
-        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).result_if_skipped(overwrites) {
+        if let Some(kept) =
+            Drift::from_md5s(exists, there.map(|_| exists), base).result_if_skipped(overwrites)
+        {
             return Ok(kept);
         }
         // r-nacos has no descriptions.
@@ -317,7 +321,11 @@ impl TargetRegistry {
             "use" | "effect" | "schema" => self.server_info.major_minor_version() < (3, 0),
             _ => true,
         };
-        self.kind == SourceProduct::Nacos && wanted.differing_attribute_names(&there.attributes).iter().any(counts)
+        self.kind == SourceProduct::Nacos
+            && wanted
+                .differing_attribute_names(&there.attributes)
+                .iter()
+                .any(counts)
     }
 
     async fn export_gray_version(

@@ -14,7 +14,7 @@ use migration::archive::read_archive;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
 use migration::live_server::{self, SourceProduct};
-use migration::r_nacos::{fetch_backup, read_data_dir, read_file, read_export_file};
+use migration::r_nacos::{fetch_backup, read_data_dir, read_export_file, read_file};
 use migration::source::{SourceError, read_blocking};
 
 /// The error for `import mysql` in a build without the feature `mysql`.

@@ -53,10 +53,22 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn unresponsive_or_slow_attempt_does_not_block_others() {
         assert_eq!(race_simulated_attempts(&[(9, true), (0, true)]).await, (Ok(0), 9));
-        assert_eq!(race_simulated_attempts(&[(1, false), (1, true)]).await, (Ok(1), 2));
-        assert_eq!(race_simulated_attempts(&[(99, true), (99, true), (1, true)]).await, (Ok(2), 21));
-        assert_eq!(race_simulated_attempts(&[(35, true), (35, true)]).await, (Ok(0), 35));
-        assert_eq!(race_simulated_attempts(&[(35, false), (1, false)]).await, (Err(vec![1, 0]), 35));
+        assert_eq!(
+            race_simulated_attempts(&[(1, false), (1, true)]).await,
+            (Ok(1), 2)
+        );
+        assert_eq!(
+            race_simulated_attempts(&[(99, true), (99, true), (1, true)]).await,
+            (Ok(2), 21)
+        );
+        assert_eq!(
+            race_simulated_attempts(&[(35, true), (35, true)]).await,
+            (Ok(0), 35)
+        );
+        assert_eq!(
+            race_simulated_attempts(&[(35, false), (1, false)]).await,
+            (Err(vec![1, 0]), 35)
+        );
         assert_eq!(race_simulated_attempts(&[]).await, (Err(Vec::new()), 0));
     }
 }

@@ -47,7 +47,9 @@ impl VisibilityFilter {
         let all = namespace.map(|namespace| Resource::all_in_namespace(kind, namespace).to_string());
         let mut patterns = Vec::new();
         for (pattern, actions) in permissions {
-            if !actions.includes_action(Action::Read) || !pattern_may_match_namespace(pattern, kind, namespace) {
+            if !actions.includes_action(Action::Read)
+                || !pattern_may_match_namespace(pattern, kind, namespace)
+            {
                 continue;
             }
             if all.as_ref().is_some_and(|all| matches(pattern, all)) {

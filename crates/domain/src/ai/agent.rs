@@ -485,8 +485,10 @@ mod tests {
 
     #[test]
     fn card_gets_protocol_defaults() {
-        let card =
-            normalize_card(json_object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
+        let card = normalize_card(json_object(
+            json!({"name": "a", "version": "1", "url": "http://x/"}),
+        ))
+        .expect("a card");
         assert_eq!(
             [&card["preferredTransport"], &card["protocolVersion"]],
             ["JSONRPC", "0.3.0"]
@@ -495,7 +497,11 @@ mod tests {
 
     #[test]
     fn error_names_missing_card_field() {
-        let refused = |card: Value| normalize_card(json_object(card)).expect_err("no card").to_string();
+        let refused = |card: Value| {
+            normalize_card(json_object(card))
+                .expect_err("no card")
+                .to_string()
+        };
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
         assert!(refused(json!({"name": "a", "version": "1"})).contains("agentCard.supportedInterfaces"));
@@ -538,7 +544,8 @@ mod tests {
 
     #[test]
     fn summary_tracks_versions() {
-        let card = |version: &str| json_object(json!({"name": "a", "version": version, "description": version}));
+        let card =
+            |version: &str| json_object(json!({"name": "a", "version": version, "description": version}));
         let mut summary = AgentSummary::default();
         summary.release_version(&card("1.0.0"), "SERVICE", false, 0);
         summary.release_version(&card("2.0.0"), "URL", false, 1_000);
@@ -548,7 +555,10 @@ mod tests {
         );
         assert!(summary.remove_version("1.0.0"));
         assert_eq!(
-            (summary.latest_version(), &summary.0["versionDetails"][0]["latest"]),
+            (
+                summary.latest_version(),
+                &summary.0["versionDetails"][0]["latest"]
+            ),
             (Some("2.0.0"), &json!(true))
         );
         assert!(!summary.remove_version("2.0.0"));

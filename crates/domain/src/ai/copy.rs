@@ -102,7 +102,10 @@ impl ExportedAiVersion {
         match self.kind {
             Kind::Prompt => match Prompt::from_json(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
-                Ok(_) => Err(format!("the prompt template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
+                Ok(_) => Err(format!(
+                    "the prompt template exceeds {} KiB",
+                    TEMPLATE_BYTES_MAX >> 10
+                )),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
             Kind::Skill => match Skill::from_zip(&self.content) {
@@ -153,7 +156,11 @@ impl std::fmt::Display for ExportedAiVersion {
 impl Resource {
     /// Lists the properties in which the stored version differs from the exported version `copy`, whose
     /// content has the given MD5. Returns `None` if that version is not stored.
-    pub fn differing_properties(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
+    pub fn differing_properties(
+        &self,
+        copy: &ExportedAiVersion,
+        md5: Option<Md5>,
+    ) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
             .labels

@@ -511,7 +511,11 @@ mod tests {
         };
         let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1.0.0"), false, 0);
-        assert_eq!(summary.latest_version(), Some("1.0.0"), "the first version is the latest");
+        assert_eq!(
+            summary.latest_version(),
+            Some("1.0.0"),
+            "the first version is the latest"
+        );
         summary.release_version("7", &server("1.10.0"), false, 1_000);
         summary.release_version("7", &server("1.9.0"), true, 2_000);
         assert_eq!(
@@ -540,7 +544,8 @@ mod tests {
 
     #[test]
     fn version_changes_keep_server_disabled() {
-        let server = |version: &str| json_object(json!({"name": "weather", "version": version, "enabled": true}));
+        let server =
+            |version: &str| json_object(json!({"name": "weather", "version": version, "enabled": true}));
         let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1"), true, 0);
         assert_eq!(summary.0[ENABLED_FIELD], true);

@@ -413,7 +413,10 @@ impl Resource {
     ///
     /// # Errors
     /// There is no draft.
-    pub fn update_draft_content(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
+    pub fn update_draft_content(
+        &mut self,
+        content: Content,
+    ) -> Result<VersionContentChanges, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
@@ -626,7 +629,10 @@ mod tests {
         );
         assert_eq!(create_test_draft(&mut resource, Some("1.0.0")), "1.0.0");
         assert_eq!(resource.force_publish("1.0.0", 4), Ok(()));
-        assert_eq!(resource.latest_version().map(|stored| &*stored.version), Some("1.0.0"));
+        assert_eq!(
+            resource.latest_version().map(|stored| &*stored.version),
+            Some("1.0.0")
+        );
         resource.take_offline("1.0.0", 5).expect("it was published");
         assert_eq!(
             resource

@@ -143,7 +143,9 @@ impl ManifestFormat {
                 match files {
                     _ if !rows.is_empty() => {}
                     0 => return Err(self.error_message("it lists no configs")),
-                    _ => return Err(self.error_message("the manifest lists none of the files in the archive")),
+                    _ => {
+                        return Err(self.error_message("the manifest lists none of the files in the archive"));
+                    }
                 }
                 Ok(Manifest::V2(rows))
             }
@@ -282,7 +284,8 @@ fn parse_manifest_rows(
                     Some(name) if is_binary => {
                         row.insert(
                             name,
-                            decode_binary_scalar(&value).ok_or("a binary value in the manifest is not valid base64")?,
+                            decode_binary_scalar(&value)
+                                .ok_or("a binary value in the manifest is not valid base64")?,
                         );
                     }
                     Some(name) => {

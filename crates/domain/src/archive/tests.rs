@@ -327,7 +327,10 @@ fn empty_export_differs_from_lost_manifest() {
     let list = (".metadata.yml", "metadata: []\n");
     assert_eq!(told(&[list]), ".metadata.yml: it lists no configs");
     let lost = told(&[("g/a", "1"), (".metadata.yml", "")]);
-    assert_eq!(lost, ".metadata.yml: the manifest lists none of the files in the archive");
+    assert_eq!(
+        lost,
+        ".metadata.yml: the manifest lists none of the files in the archive"
+    );
 }
 
 #[test]

@@ -192,7 +192,9 @@ pub fn evaluate_batch(
         match &edit.after {
             VersionsAfterChange::Formal(detail) => now.formal = Some(Arc::new(detail.entry.clone())),
             VersionsAfterChange::NoFormal => now.formal = None,
-            VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => now.grays = all.clone(),
+            VersionsAfterChange::Gray(_, all) | VersionsAfterChange::NoGray(_, all) => {
+                now.grays = all.clone()
+            }
         }
         decided.push(ValidatedStep {
             before,

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, HistoryId,
-    PackedHistoryRange, Operation,
+    Operation, PackedHistoryRange,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 

@@ -261,7 +261,10 @@ mod tests {
                 if step % 997 == 0 {
                     assert_eq!(ids(&index), model.keys().copied().collect::<Vec<_>>());
                     let from = next(6_100);
-                    let after = index.chunk_entries_from_id(ConfigId(from)).first().map(|name| name.id.0);
+                    let after = index
+                        .chunk_entries_from_id(ConfigId(from))
+                        .first()
+                        .map(|name| name.id.0);
                     assert_eq!(
                         after,
                         model.range(from..).next().map(|(id, _)| *id),

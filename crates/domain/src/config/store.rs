@@ -585,7 +585,10 @@ mod tests {
         let entry = entry("dev", "d", "x", 5);
         store.publish(&entry.key, Some(entry.clone()));
         assert_eq!(store.by_id(ConfigId(5)), Some(entry.clone()));
-        assert_eq!((store.len(), store.count_in_namespace(&NamespaceId::new("dev"))), (1, 1));
+        assert_eq!(
+            (store.len(), store.count_in_namespace(&NamespaceId::new("dev"))),
+            (1, 1)
+        );
         store.publish(&entry.key, None);
         assert_eq!(store.get(&entry.key), None);
         assert_eq!(store.by_id(ConfigId(5)), None);

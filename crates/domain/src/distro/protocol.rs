@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::naming::injected_bugs::{Bug, is_bug_enabled};
 use crate::naming::{
-    BUCKET_COUNT, Batch, BatchRejected, Digest, ReplicaRemovalProgress, Origin, RecordKey, Registry, Revision,
+    BUCKET_COUNT, Batch, BatchRejected, Digest, Origin, RecordKey, Registry, ReplicaRemovalProgress, Revision,
 };
 
 use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
@@ -575,7 +575,10 @@ impl Distro {
         // A peer that has just connected may be able to reach an origin that this node cannot.
         let may_drop =
             self.is_connected_to_majority() && self.peers.values().all(|peer| peer.load_to.is_some());
-        let origins: Vec<Origin> = registry.replicated_origins().map(|(origin, _, _)| origin).collect();
+        let origins: Vec<Origin> = registry
+            .replicated_origins()
+            .map(|(origin, _, _)| origin)
+            .collect();
         // An origin node can be known to be unreachable before its instance records have been fetched.
         let fetched = |origin: &Origin| self.peers.values().any(|peer| peer.pulls.contains_key(origin));
         self.absent

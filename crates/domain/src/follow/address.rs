@@ -71,7 +71,10 @@ mod tests {
             Ok("a:1,http://b:2".to_owned())
         );
         assert_eq!(normalize_registry_address("host:1"), Ok("host:1".to_owned()));
-        assert_eq!(normalize_registry_address("http://ann:sec/ret@host"), Err(AmbiguousAddress));
+        assert_eq!(
+            normalize_registry_address("http://ann:sec/ret@host"),
+            Err(AmbiguousAddress)
+        );
     }
 
     #[test]

@@ -35,7 +35,9 @@ pub fn describe_difference(
             _ if may_differ(endpoint) => return None,
             (Some(there), Some(here)) if there.instance.weight != here.instance.weight => {
                 let (there, here) = (there.instance.weight, here.instance.weight);
-                format!("{endpoint} has weight {there} in the remote registry and {here} in the local cluster")
+                format!(
+                    "{endpoint} has weight {there} in the remote registry and {here} in the local cluster"
+                )
             }
             (Some(there), Some(here))
                 if without_heartbeat_settings(&there.instance)

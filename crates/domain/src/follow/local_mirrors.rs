@@ -66,7 +66,10 @@ impl LocalInstanceMirrors {
             let can_hold = sides.rules.keeps_edits && !sides.rules.is_read_only && copy.instance.is_offline();
             let since_ms = held.get(endpoint).copied().unwrap_or(sides.now_ms);
             // Operator changes are applied before the local mirrors of remote instances are removed.
-            if can_hold && !created.is_listed_remotely(endpoint) && sides.now_ms < since_ms + DISABLED_RETENTION_MS {
+            if can_hold
+                && !created.is_listed_remotely(endpoint)
+                && sides.now_ms < since_ms + DISABLED_RETENTION_MS
+            {
                 self.held.insert(endpoint.clone(), since_ms);
             } else if has_moved || can_hold {
                 plan.copies.push((endpoint.clone(), None));
@@ -90,7 +93,9 @@ impl LocalInstanceMirrors {
     }
 
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
-        self.edited.values().any(|link| link.has_recent_unconfirmed_write(now_ms))
+        self.edited
+            .values()
+            .any(|link| link.has_recent_unconfirmed_write(now_ms))
     }
 }
 

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::instance_merge::{InstanceMergeState, WriteAttempt};
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget, md5, merge_base_from_record};
 use super::{
-    LastSyncedMd5Pair, LOCAL_ONLY_REASON, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
+    LOCAL_ONLY_REASON, LastSyncedMd5Pair, Registered, RemovalEffect, Side, SyncRecord, SyncStep, compare,
     compare_read_only, is_conflict,
 };
 use crate::model::Endpoint;
@@ -92,7 +92,9 @@ impl PersistentSyncStates {
 
     pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         let mut pairs = self.0.values();
-        pairs.any(|pair| pair.deregistered_ms.is_some() || pair.merge_state.has_recent_unconfirmed_write(now_ms))
+        pairs.any(|pair| {
+            pair.deregistered_ms.is_some() || pair.merge_state.has_recent_unconfirmed_write(now_ms)
+        })
     }
 
     pub(super) fn is_empty(&self) -> bool {

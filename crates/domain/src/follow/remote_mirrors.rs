@@ -91,7 +91,10 @@ pub fn without_heartbeat_settings(instance: &Arc<Instance>) -> Arc<Instance> {
 }
 
 impl RemoteInstanceMirrors {
-    pub(super) fn group_by_registrant<'a>(&self, sides: ServiceSyncSnapshot<'a>) -> InstancesByRegistrant<'a> {
+    pub(super) fn group_by_registrant<'a>(
+        &self,
+        sides: ServiceSyncSnapshot<'a>,
+    ) -> InstancesByRegistrant<'a> {
         let mut sorted = InstancesByRegistrant::default();
         for listed in &sides.remote.ephemeral {
             let (endpoint, registered) = (&listed.endpoint, &listed.registered);
@@ -246,7 +249,8 @@ impl MirroredInstance {
             let base = there
                 .as_ref()
                 .map(|there| merge_base_from_record(note, &here, there));
-            self.merge_state = InstanceMergeState::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
+            self.merge_state =
+                InstanceMergeState::new(base.as_ref().unwrap_or(&here), Vec::new(), is_overridden);
         }
         let wanted = Registered {
             instance: match &there {
@@ -259,8 +263,11 @@ impl MirroredInstance {
         if self.record.is_none()
             || (there.as_ref() == Some(&here) && self.record != Some(last_synced_record(&here)))
         {
-            plan.records
-                .push((WriteTarget::Copy, endpoint.clone(), Some(last_synced_record(&here))));
+            plan.records.push((
+                WriteTarget::Copy,
+                endpoint.clone(),
+                Some(last_synced_record(&here)),
+            ));
         }
         // The mirrored instance can have heartbeat settings if an operator edit preserved them, or if rnacos
         // 0.3 registered it.

@@ -25,7 +25,7 @@ const REMOVAL_WINDOW_MS: u64 = 60_000;
 /// while it was running.
 const OBSERVED_REMOVALS_MAX: usize = 10;
 
-/// The effect of a removal on clients.
+/// The clients that a deletion would affect.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalEffect {
     /// Other configs or instances remain.

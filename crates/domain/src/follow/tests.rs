@@ -129,7 +129,8 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
     let there = remote_service(InstanceOrigin::ByApplication, registered_instance(false, &[]));
     let mut here = LocalInstances::default();
     let metadata = [("preserved.ip.delete.timeout", "3000"), ("zone", "a")];
-    here.clients.insert(endpoint(), registered_instance(true, &metadata));
+    here.clients
+        .insert(endpoint(), registered_instance(true, &metadata));
     let writes = compute_plan(&mut ServiceSyncState::default(), &there, &here).writes;
     let writes: Vec<_> = writes
         .into_iter()
@@ -137,14 +138,19 @@ fn synced_instance_replaces_stale_one_and_omits_heartbeat_settings() {
         .collect();
     assert_eq!(
         writes,
-        [(WriteOperation::Register, registered_instance(true, &metadata[1..]))]
+        [(
+            WriteOperation::Register,
+            registered_instance(true, &metadata[1..])
+        )]
     );
 }
 
 #[test]
 fn persistent_instance_disabled_before_first_sync_stays_disabled() {
     let (mut there, mut here) = (RemoteService::default(), LocalInstances::default());
-    there.persistent.insert(endpoint(), registered_instance(true, &[]));
+    there
+        .persistent
+        .insert(endpoint(), registered_instance(true, &[]));
     here.persistent.insert(endpoint(), registered_instance(true, &[]));
     here.overrides.entry(endpoint()).or_default().enabled = Some(false);
     let plan = compute_plan(&mut ServiceSyncState::default(), &there, &here);
@@ -177,7 +183,9 @@ fn write_sent_late_does_not_undo_local_deletion() {
     };
     // The first list after the write does not contain the instance yet.
     assert_eq!(compare(60_010, &remote).stored.len(), 0);
-    remote.persistent.insert(endpoint(), registered_instance(true, &[]));
+    remote
+        .persistent
+        .insert(endpoint(), registered_instance(true, &[]));
     let plan = compare(61_000, &remote);
     assert_eq!((plan.stored.len(), plan.removed.len()), (0, 1));
 }
@@ -190,7 +198,9 @@ fn remote_health_change_of_persistent_instance_is_copied() {
         ServiceSyncState::default(),
     );
     let mut stored = |theirs, ours| {
-        there.persistent.insert(endpoint(), registered_instance(theirs, &[]));
+        there
+            .persistent
+            .insert(endpoint(), registered_instance(theirs, &[]));
         here.persistent.insert(endpoint(), registered_instance(ours, &[]));
         let stored = compute_plan(&mut memory, &there, &here).stored;
         stored.first().map(|(_, stored)| stored.healthy)

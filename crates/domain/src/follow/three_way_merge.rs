@@ -51,13 +51,20 @@ pub enum SyncStep {
 
 /// Compares both registries. An MD5 of `None` means that the entry does not exist on that side. `decides`
 /// wins if both have changed.
-pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<LastSyncedMd5Pair>, decides: Side) -> SyncStep {
+pub fn compare(
+    remote: Option<Md5>,
+    local: Option<Md5>,
+    agreed: Option<LastSyncedMd5Pair>,
+    decides: Side,
+) -> SyncStep {
     let has_changed_there = remote != agreed.map(|agreed| agreed.remote);
     let has_changed_here = local != agreed.map(|agreed| agreed.local);
     match (remote, local) {
         _ if !has_changed_there && !has_changed_here => SyncStep::Nothing,
         (None, None) => SyncStep::DeleteRecord,
-        (Some(remote), Some(local)) if remote == local => SyncStep::MarkInSync(LastSyncedMd5Pair { remote, local }),
+        (Some(remote), Some(local)) if remote == local => {
+            SyncStep::MarkInSync(LastSyncedMd5Pair { remote, local })
+        }
         (Some(_), Some(_)) => match (has_changed_there, has_changed_here) {
             (true, true) => SyncStep::ResolveConflict(decides),
             (true, false) => SyncStep::CopyTo(Side::Local),
@@ -74,7 +81,12 @@ pub fn compare(remote: Option<Md5>, local: Option<Md5>, agreed: Option<LastSynce
 
 /// Whether a step discards a change: both registries changed the content, or one changed an entry that the
 /// other removed.
-pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<LastSyncedMd5Pair>) -> bool {
+pub fn is_conflict(
+    step: SyncStep,
+    theirs: Option<Md5>,
+    ours: Option<Md5>,
+    agreed: Option<LastSyncedMd5Pair>,
+) -> bool {
     match (step, agreed) {
         (SyncStep::ResolveConflict(_), _) => true,
         (SyncStep::CopyTo(Side::Local), Some(agreed)) => ours.is_none() && theirs != Some(agreed.remote),
@@ -85,7 +97,11 @@ pub fn is_conflict(step: SyncStep, theirs: Option<Md5>, ours: Option<Md5>, agree
 
 /// Compares both registries when this cluster is a read-only mirror: the remote registry is never written to,
 /// and local changes are reverted. Entries that were never copied are not removed.
-pub fn compare_read_only(theirs: Option<Md5>, ours: Option<Md5>, agreed: Option<LastSyncedMd5Pair>) -> SyncStep {
+pub fn compare_read_only(
+    theirs: Option<Md5>,
+    ours: Option<Md5>,
+    agreed: Option<LastSyncedMd5Pair>,
+) -> SyncStep {
     match compare(theirs, ours, agreed, Side::Remote) {
         SyncStep::CopyTo(Side::Remote) if theirs.is_some() => SyncStep::ResolveConflict(Side::Remote),
         SyncStep::CopyTo(Side::Remote) => SyncStep::LocalOnly,
@@ -139,11 +155,20 @@ mod tests {
             of(MD5_A, MD5_A, last_synced_md5s(MD5_B, MD5_B)),
             SyncStep::MarkInSync(both)
         );
-        assert_eq!(of(MD5_A, MD5_A, last_synced_md5s(MD5_A, MD5_A)), SyncStep::Nothing);
+        assert_eq!(
+            of(MD5_A, MD5_A, last_synced_md5s(MD5_A, MD5_A)),
+            SyncStep::Nothing
+        );
         assert_eq!(of(None, None, None), SyncStep::Nothing);
-        assert_eq!(of(None, None, last_synced_md5s(MD5_A, MD5_A)), SyncStep::DeleteRecord);
+        assert_eq!(
+            of(None, None, last_synced_md5s(MD5_A, MD5_A)),
+            SyncStep::DeleteRecord
+        );
         // A server that computes a different MD5 for the same content.
-        assert_eq!(of(MD5_B, MD5_A, last_synced_md5s(MD5_B, MD5_A)), SyncStep::Nothing);
+        assert_eq!(
+            of(MD5_B, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
+            SyncStep::Nothing
+        );
         assert_eq!(
             of(MD5_C, MD5_A, last_synced_md5s(MD5_B, MD5_A)),
             SyncStep::CopyTo(Side::Local)
@@ -183,7 +208,10 @@ mod tests {
                 && of(MD5_A, None, last_synced_md5s(MD5_C, MD5_C))
                 && of(None, MD5_B, last_synced_md5s(MD5_C, MD5_C))
         );
-        assert!(!of(MD5_A, MD5_C, last_synced_md5s(MD5_C, MD5_C)) && !of(None, MD5_C, last_synced_md5s(MD5_C, MD5_C)));
+        assert!(
+            !of(MD5_A, MD5_C, last_synced_md5s(MD5_C, MD5_C))
+                && !of(None, MD5_C, last_synced_md5s(MD5_C, MD5_C))
+        );
         assert!(!of(MD5_A, None, None) && !of(None, MD5_B, None));
     }
 
@@ -191,7 +219,11 @@ mod tests {
     fn read_only_mirror_never_writes_to_remote() {
         for theirs in [None, MD5_A, MD5_B] {
             for ours in [None, MD5_A, MD5_B, MD5_C] {
-                for known in [None, last_synced_md5s(MD5_A, MD5_A), last_synced_md5s(MD5_B, MD5_A)] {
+                for known in [
+                    None,
+                    last_synced_md5s(MD5_A, MD5_A),
+                    last_synced_md5s(MD5_B, MD5_A),
+                ] {
                     let step = compare_read_only(theirs, ours, known);
                     let writes_there = matches!(
                         step,

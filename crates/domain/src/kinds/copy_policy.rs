@@ -98,13 +98,17 @@ impl StoredKind {
         match (self, copier) {
             (Config | McpServer | Agent, _) => Copied,
             (Namespace, Import | Export | CopyOperation::Follow) => Copied,
-            (Namespace, Promote | Clone) => Skipped("the target namespace keeps its own name and description"),
+            (Namespace, Promote | Clone) => {
+                Skipped("the target namespace keeps its own name and description")
+            }
             (Variant, Import | Export) => Copied,
             (Variant, Promote | Clone | CopyOperation::Follow) => {
                 Skipped("gray rules apply only to clients of the source namespace")
             }
             (History, Import | Export) => Copied,
-            (History, Promote | Clone | CopyOperation::Follow) => Skipped("the target namespace keeps its own config history"),
+            (History, Promote | Clone | CopyOperation::Follow) => {
+                Skipped("the target namespace keeps its own config history")
+            }
             (Prompt | Skill, Import | Export | Promote | CopyOperation::Follow) => Copied,
             (Prompt | Skill, Clone) => Skipped(
                 "clone copies only the selected configs; use `rnacos config promote` to copy prompts and skills",
@@ -112,16 +116,18 @@ impl StoredKind {
             (Service, Import | Export) | (Instance, Import | Export | CopyOperation::Follow) => Copied,
             (Service, CopyOperation::Follow) => Skipped("service settings are not synced between registries"),
             (Service | Instance, Promote | Clone) => Skipped("services are not copied between namespaces"),
-            (Override, _) => Skipped(
-                "instance overrides are not copied; set them again in the target namespace",
-            ),
-            (Proposal, _) => Skipped("approvals cannot be copied; create the proposals again in the target namespace"),
+            (Override, _) => {
+                Skipped("instance overrides are not copied; set them again in the target namespace")
+            }
+            (Proposal, _) => {
+                Skipped("approvals cannot be copied; create the proposals again in the target namespace")
+            }
             (ApprovalRule, _) => Skipped("set approval rules with `rnacos namespace approvals`"),
             (SyntaxRule, _) => Skipped("set syntax rules with `rnacos namespace syntax`"),
             (NamespaceSetting, _) => Skipped("edit namespace settings on the namespace page of the console"),
-            (Quota, _) => {
-                Skipped("quotas are not enforced; set them again in the target namespace if your tools read them")
-            }
+            (Quota, _) => Skipped(
+                "quotas are not enforced; set them again in the target namespace if your tools read them",
+            ),
             (User | Role | Permission, Import | Export) => Copied,
             (User | Role | Permission, Promote | Clone | CopyOperation::Follow)
             | (Switch | Webhook | ClientLimit | Token | LoginSetting | Audit | Lock | Follow, _) => {

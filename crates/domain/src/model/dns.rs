@@ -49,7 +49,10 @@ impl AddressLabel {
             }
             IpAddr::V6(address) => write!(rest, "{:032x}", address.to_bits()),
         };
-        assert!(written.is_ok(), "the DNS label of an IP address has at most 32 bytes");
+        assert!(
+            written.is_ok(),
+            "the DNS label of an IP address has at most 32 bytes"
+        );
         let len = 32 - rest.len();
         AddressLabel { bytes, len }
     }

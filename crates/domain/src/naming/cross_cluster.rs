@@ -73,7 +73,11 @@ impl Registry {
     }
 
     /// Persistent instances with this address in other clusters of the service.
-    pub fn persistent_instances_in_other_clusters(&self, service: &ServiceKey, here: &Endpoint) -> Vec<Endpoint> {
+    pub fn persistent_instances_in_other_clusters(
+        &self,
+        service: &ServiceKey,
+        here: &Endpoint,
+    ) -> Vec<Endpoint> {
         let others = self.entries_in_other_clusters(service, here);
         let persistent = others.filter(|(_, entry)| entry.persistent.is_some());
         persistent.map(|(endpoint, _)| endpoint.clone()).collect()
@@ -85,7 +89,9 @@ impl Registry {
     /// its client is alive ([`RegistryEvent::HiddenByTombstone`]).
     pub fn deregister_http(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) {
         let me = self.local_origin;
-        let records = self.instance_entry(service, endpoint).map(|entry| entry.records.iter());
+        let records = self
+            .instance_entry(service, endpoint)
+            .map(|entry| entry.records.iter());
         let live: Vec<&Record> = records
             .into_iter()
             .flatten()

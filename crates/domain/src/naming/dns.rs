@@ -17,7 +17,7 @@ use crate::model::ServiceKey;
 use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
-use self::index::{ExclusionReason, DnsNameFormat, Resolution};
+use self::index::{DnsNameFormat, ExclusionReason, Resolution};
 pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 

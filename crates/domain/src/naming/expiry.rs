@@ -1,7 +1,7 @@
 //! Expiry of instances, tombstones and empty services.
 
-use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;

@@ -79,8 +79,8 @@ mod tests {
     use super::*;
     use crate::model::NamespaceId;
     use crate::naming::{
-        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, TimestampClock,
-        StoredInstance,
+        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision,
+        StoredInstance, TimestampClock,
     };
 
     fn registry(node: u64) -> Registry {

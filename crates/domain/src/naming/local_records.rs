@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::bucket_index;
 use super::expiry::TIMER_MAX_MS;
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
-use super::timestamp::Timestamp;
 use super::timer_wheel::TimerWheel;
+use super::timestamp::Timestamp;
 
 impl Registry {
     /// Number of instance records of this node, including tombstones.

@@ -103,7 +103,11 @@ impl Registry {
     }
 
     /// The current value of [`LocalInstances::effective_persistent_instance`] for one endpoint.
-    pub fn effective_persistent_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Arc<Instance>> {
+    pub fn effective_persistent_instance(
+        &self,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) -> Option<Arc<Instance>> {
         let service = self.services.get(service)?;
         let stored = service.entries.get(endpoint)?.persistent.as_ref()?;
         Some(match service.overlay.instances.get(endpoint) {

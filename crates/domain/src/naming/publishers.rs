@@ -22,7 +22,10 @@ impl Registry {
     /// Returns the visible instances of a service, each with all its publishers and the timestamps of their
     /// last registrations. An instance has several publishers while its client moves from one connection to
     /// another.
-    pub fn publishers(&self, service: &ServiceKey) -> impl Iterator<Item = (&Endpoint, Publisher, Timestamp)> {
+    pub fn publishers(
+        &self,
+        service: &ServiceKey,
+    ) -> impl Iterator<Item = (&Endpoint, Publisher, Timestamp)> {
         let found = self.services.get(service);
         let content = found.map(|service| service.content_timestamp).unwrap_or_default();
         let entries = found.into_iter().flat_map(|service| &service.entries);

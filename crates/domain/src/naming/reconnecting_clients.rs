@@ -26,8 +26,8 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
 use super::service::Entry;
@@ -171,7 +171,9 @@ impl Registry {
 
     /// True if an instance is listed only because this node retains it for a closed connection.
     pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
+        let winner = self
+            .instance_entry(service, endpoint)
+            .and_then(Entry::winning_record);
         winner.is_some_and(
             |record| matches!(&record.owner, Owner::Connection(id) if self.reconnecting.retained.contains(id)),
         )
@@ -347,7 +349,10 @@ impl Registry {
         };
         let newest: Timestamp = entry.highest_timestamp();
         let is_ours = |record: &Record| record.stamp == newest && record.origin == self.local_origin;
-        let kept = entry.records.iter().filter(|record| self.is_retained_for_reconnect(record));
+        let kept = entry
+            .records
+            .iter()
+            .filter(|record| self.is_retained_for_reconnect(record));
         let old = kept.filter(|record| record.stamp < newest);
         let owners = old.map(|record| record.owner.clone()).collect();
         (owners, entry.records.iter().any(is_ours))

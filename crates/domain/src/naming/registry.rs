@@ -11,9 +11,9 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
 use super::reconnecting_clients::ReconnectTracker;
@@ -21,8 +21,8 @@ use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
-use super::timestamp::{Clocks, Timestamp};
 use super::timer_wheel::TimerWheel;
+use super::timestamp::{Clocks, Timestamp};
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_EXTRA_MS: u64 = 60_000;
@@ -310,7 +310,9 @@ impl Registry {
     /// instance. A tombstone is written even then, because another node may know it.
     pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let me = self.local_origin;
-        let records = self.instance_entry(service, endpoint).map(|entry| entry.records.iter());
+        let records = self
+            .instance_entry(service, endpoint)
+            .map(|entry| entry.records.iter());
         let own = records
             .into_iter()
             .flatten()
@@ -366,7 +368,9 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
+        let winner = self
+            .instance_entry(service, endpoint)
+            .and_then(Entry::winning_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
@@ -447,7 +451,9 @@ impl Registry {
             else {
                 continue;
             };
-            let winner = self.instance_entry(&service, &endpoint).and_then(Entry::winning_record);
+            let winner = self
+                .instance_entry(&service, &endpoint)
+                .and_then(Entry::winning_record);
             if winner.is_some_and(Record::is_live) {
                 continue;
             }

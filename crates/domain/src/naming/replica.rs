@@ -10,8 +10,8 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::local_record_keys::RecordId;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
@@ -428,11 +428,17 @@ impl Registry {
             copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.edit_entry(now_ms, &key.service, &key.endpoint, Timestamp::default(), |entry| {
-            entry
-                .records
-                .retain(|record| record.origin != origin || record.owner != key.owner);
-        });
+        self.edit_entry(
+            now_ms,
+            &key.service,
+            &key.endpoint,
+            Timestamp::default(),
+            |entry| {
+                entry
+                    .records
+                    .retain(|record| record.origin != origin || record.owner != key.owner);
+            },
+        );
     }
 
     /// Emits [`RegistryEvent::HiddenByTombstone`] for each local connection whose instance is hidden by a tombstone.

@@ -192,7 +192,11 @@ impl Registry {
 
     /// Replaces everything that came from the replicated state. Values that are not in `rows` are removed. Readers see
     /// no change in services whose values stay the same.
-    pub fn replace_replicated_values(&mut self, now_ms: u64, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
+    pub fn replace_replicated_values(
+        &mut self,
+        now_ms: u64,
+        rows: impl IntoIterator<Item = ReplicatedNamingValue>,
+    ) {
         for (bucket, rows) in ReplicatedNamingValue::group_by_bucket(rows)
             .into_iter()
             .enumerate()

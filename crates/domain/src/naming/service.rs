@@ -7,11 +7,11 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
+use super::mirrored_instances::merge_with_mirrored_instance;
 use super::operator_settings::OperatorSettings;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Kind;
 use super::timestamp::Timestamp;
-use super::mirrored_instances::merge_with_mirrored_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]

@@ -68,7 +68,10 @@ fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
         sent = true;
     }
     if sent {
-        assert_eq!(to.origin_digest(from.local_origin()), Some(from.local_records_digest()));
+        assert_eq!(
+            to.origin_digest(from.local_origin()),
+            Some(from.local_records_digest())
+        );
     }
     sent
 }
@@ -338,7 +341,10 @@ fn new_connection_can_deregister_instance_of_lost_connection() {
     a.take_events();
     replicate_changes(3, &b, &mut a);
     assert_eq!(
-        (visible_instances(&a, "s"), connections_hidden_by_tombstone(&mut a)),
+        (
+            visible_instances(&a, "s"),
+            connections_hidden_by_tombstone(&mut a)
+        ),
         (vec![], vec!["lost".to_owned()])
     );
     a.reregister_hidden_instances(4, &"lost".into());
@@ -536,7 +542,10 @@ fn dropping_records_of_peer_leaves_no_state() {
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
+    assert_eq!(
+        b.replicated_origins().collect::<Vec<_>>(),
+        [(LOCAL_ORIGIN, Revision(1), 1)]
+    );
     b.drop_records_of_origin(2, LOCAL_ORIGIN);
     assert_eq!(visible_instances(&b, "s"), [(2, true)]);
     assert_eq!(b.replicated_origins().count(), 0);

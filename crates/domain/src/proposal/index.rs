@@ -154,7 +154,10 @@ mod tests {
             record_proposal(&mut open, id, "job", ProposalStatus::Open, 0);
             record_proposal(&mut ended, id, "job", ProposalStatus::Withdrawn, 0);
         }
-        assert_eq!(open.check_open_proposal_limit("ann", None), Err(ProposalError::TooMany));
+        assert_eq!(
+            open.check_open_proposal_limit("ann", None),
+            Err(ProposalError::TooMany)
+        );
         assert_eq!(open.check_open_proposal_limit("ann", Some(7)), Ok(()));
         assert_eq!(
             open.check_open_proposal_limit("job", Some(0)),

@@ -328,7 +328,11 @@ impl State {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
-                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.gets_release_id() => 0,
+                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level)
+                        || !command.gets_release_id() =>
+                    {
+                        0
+                    }
                     // A release ID must be the index of an earlier log entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
@@ -738,8 +742,10 @@ impl State {
             pending.digest -= Digest::of_feature_level(self.level);
             pending.digest += Digest::of_feature_level(level);
             self.level = level;
-            let restored_ms =
-                row_codec::read_restore_time_ms(self.tables.get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?)?;
+            let restored_ms = row_codec::read_restore_time_ms(
+                self.tables
+                    .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?,
+            )?;
             pending.batch.put(
                 row_codec::FEATURE_LEVEL,
                 row_codec::SINGLETON_KEY,
@@ -861,7 +867,10 @@ impl State {
                     &row_codec::outcome_block_key(node, block),
                     &row,
                 ),
-                None => batch.delete(row_codec::OPERATION_OUTCOMES, &row_codec::outcome_block_key(node, block)),
+                None => batch.delete(
+                    row_codec::OPERATION_OUTCOMES,
+                    &row_codec::outcome_block_key(node, block),
+                ),
             }
         }
     }
@@ -951,7 +960,11 @@ pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
 }
 
 /// Returns the MD5s of the affected version before and after a change.
-fn changed_md5s(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
+fn changed_md5s(
+    after: &VersionsAfterChange,
+    formal: Option<&Entry>,
+    grays: &GrayVersions,
+) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
     let (old, new) = match after {
@@ -964,7 +977,11 @@ fn changed_md5s(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &Gra
 }
 
 /// Digest of the version that a change replaces or removes; zero if there was none.
-fn replaced_version_digest(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
+fn replaced_version_digest(
+    after: &VersionsAfterChange,
+    formal: Option<&Entry>,
+    grays: &GrayVersions,
+) -> Digest {
     let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
     let before = match after {
         VersionsAfterChange::Formal(_) | VersionsAfterChange::NoFormal => formal.map(Digest::of_config),

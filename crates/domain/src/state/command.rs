@@ -258,7 +258,9 @@ impl Command {
                 },
             ) => Feature::OrderedRetention.level(),
             (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => Feature::ProposalChecks.level(),
+            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
+                Feature::ProposalChecks.level()
+            }
             (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
             (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
@@ -488,7 +490,8 @@ impl Command {
             } => Wire::TrimHistory(wire::TrimHistory {
                 before_ms: *before_ms,
                 rows_max: *rows_max,
-                retained: retained.map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
+                retained: retained
+                    .map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
             }),
             Command::TrimAudit { before_ms, rows_max } => Wire::TrimAudit(wire::TrimAudit {
                 before_ms: *before_ms,

@@ -91,7 +91,12 @@ impl OrphanedHistories {
     }
 
     /// Updates the set after applied log entries have changed a history.
-    pub(super) fn update_for_change(&mut self, key: &ConfigKey, change: &HistoryRangeChange, has_formal: bool) {
+    pub(super) fn update_for_change(
+        &mut self,
+        key: &ConfigKey,
+        change: &HistoryRangeChange,
+        has_formal: bool,
+    ) {
         let is_orphan = !has_formal && !change.now.is_empty();
         if is_orphan == change.was_orphan {
             return;
@@ -133,7 +138,9 @@ pub(super) fn load(
     match attach_history_ranges(configs, stored) {
         Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_history_ranges(
             configs,
-            rebuild_history_ranges::<OpenError>(tables, &[])?.into_iter().map(Ok),
+            rebuild_history_ranges::<OpenError>(tables, &[])?
+                .into_iter()
+                .map(Ok),
         ),
         attached => attached,
     }
@@ -147,7 +154,8 @@ pub(super) fn look_up_history_range(
 ) -> Result<HistoryRowRange, ApplyError> {
     let head = match tables.get(row_codec::HISTORY_RANGES, key.as_bytes()) {
         Err(error) if is_lone && is_corruption(tables, &error) => {
-            rebuild_history_ranges::<ApplyError>(tables, &row_codec::history_prefix(key))?.remove(key.as_bytes())
+            rebuild_history_ranges::<ApplyError>(tables, &row_codec::history_prefix(key))?
+                .remove(key.as_bytes())
         }
         row => row?.map(row_codec::read_history_row_range).transpose()?,
     };

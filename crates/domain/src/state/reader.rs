@@ -28,7 +28,7 @@ use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier}
 
 use super::OpenError;
 use super::digest::Digest;
-use super::digest_history::{DigestHistory, DigestAtIndex};
+use super::digest_history::{DigestAtIndex, DigestHistory};
 use super::history_ranges::{self, OrphanedHistories};
 use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
@@ -239,7 +239,9 @@ impl Reader {
     /// Returns a namespace by ID, including the default one.
     pub fn namespace(&self, id: &NamespaceId) -> Option<Summary> {
         let view = self.view.load();
-        view.namespaces.load().summary(id, view.store.count_in_namespace(id))
+        view.namespaces
+            .load()
+            .summary(id, view.store.count_in_namespace(id))
     }
 
     /// A config with all its fields, from the tables.
@@ -554,7 +556,10 @@ impl InMemoryState {
 
 fn read_history_row_range(tables: &TablesView, key: &ConfigKey) -> Result<HistoryRowRange, ReadError> {
     let row = tables.get(row_codec::HISTORY_RANGES, key.as_bytes())?;
-    Ok(row.map(row_codec::read_history_row_range).transpose()?.unwrap_or_default())
+    Ok(row
+        .map(row_codec::read_history_row_range)
+        .transpose()?
+        .unwrap_or_default())
 }
 
 /// Reads a history row; `None` if the row or its content was lost to corruption.

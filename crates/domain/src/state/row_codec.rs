@@ -64,7 +64,7 @@ use super::command::{
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
 use crate::config::{
-    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, PackedHistoryRange, Operation,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, Operation, PackedHistoryRange,
     VersionSelector,
 };
 use crate::follow::reason_without_credentials;

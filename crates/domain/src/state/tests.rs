@@ -7,11 +7,11 @@ mod corrupt_history_ranges;
 mod dedup;
 mod determinism;
 mod digest;
-mod history;
-mod kinds;
 mod feature_level_2;
 mod feature_level_3;
 mod feature_level_5;
+mod history;
+mod kinds;
 mod limits;
 mod model;
 mod naming;
@@ -309,7 +309,9 @@ fn invalid_command_is_rejected_and_apply_continues() {
         ),
         log.modified_envelope_entry(|envelope| envelope.operation = None),
         log.modified_envelope_entry(|envelope| envelope.level = FEATURE_LEVEL_MAX + 1),
-        log.modified_envelope_entry(|envelope| envelope.command = Some(support::publish_command_without_md5())),
+        log.modified_envelope_entry(|envelope| {
+            envelope.command = Some(support::publish_command_without_md5())
+        }),
         log.append_command(publish_command("d", "fine", 1)),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");

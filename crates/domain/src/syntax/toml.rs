@@ -152,7 +152,12 @@ impl<'s> KeyValidator<'s> {
                     self.keys.insert((table, part), new);
                     new
                 }
-                Some((_, Node::Value)) => return Err(parse_error("cannot add keys to a value that is already defined", at)),
+                Some((_, Node::Value)) => {
+                    return Err(parse_error(
+                        "cannot add keys to a value that is already defined",
+                        at,
+                    ));
+                }
                 Some((_, Node::Array { last })) => last,
                 Some((number, Node::Table { .. })) => {
                     if !is_header {

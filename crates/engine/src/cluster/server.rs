@@ -25,8 +25,8 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
-use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
+use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};
 use super::limits::{CALL_BYTES_MAX, PEER_CALL_TIMEOUT, PEER_HANDSHAKE_TIMEOUT, VERSION};
@@ -324,7 +324,11 @@ impl InboundConnection {
             return Ok(None);
         }
         let (channel, is_remote) = (self.channel.get(), !(self.server.is_local)(self.remote.ip()));
-        let needs_tls = self.server.token.tls_connector().is_some_and(|tls| tls.is_required());
+        let needs_tls = self
+            .server
+            .token
+            .tls_connector()
+            .is_some_and(|tls| tls.is_required());
         if needs_tls && is_remote && channel.is_none() {
             self.server.log_failure(
                 self.remote,

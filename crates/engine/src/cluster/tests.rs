@@ -2,8 +2,8 @@
 //! other side to reach the expected state.
 
 mod clone_detection;
-mod malicious_peers;
 mod links;
+mod malicious_peers;
 mod messages;
 mod rejections;
 mod support;

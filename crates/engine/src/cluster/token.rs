@@ -350,7 +350,10 @@ mod tests {
         }
         assert!(secrets("").is_empty());
         let quoted = ClusterToken::new("a-secret").with_quoted_form(Some("'a-secret'"));
-        assert_eq!((quoted.secret_count(), quoted.secret_indices_to_try("a:1")), (1, vec![0, 1]));
+        assert_eq!(
+            (quoted.secret_count(), quoted.secret_indices_to_try("a:1")),
+            (1, vec![0, 1])
+        );
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
             .map(|text| ClusterToken::new(text).secret_count());
         assert_eq!(counts, [2, 1, 1, 0]);
@@ -364,7 +367,10 @@ mod tests {
         assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
         token.dial_hints().record_accepted_secret("a:1", 2);
         assert_eq!(
-            (token.secret_indices_to_try("a:1"), token.secret_indices_to_try("b:1")),
+            (
+                token.secret_indices_to_try("a:1"),
+                token.secret_indices_to_try("b:1")
+            ),
             (vec![2, 0, 1], vec![0, 1, 2])
         );
         assert_eq!(ClusterToken::unset().secret_indices_to_try("a:1"), [0]);

@@ -116,7 +116,9 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
         .ok_or(DecodeError::Malformed("the raft message frame has no header"))?;
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
-        .ok_or(DecodeError::Malformed("the raft message header is longer than its frame"))?;
+        .ok_or(DecodeError::Malformed(
+            "the raft message header is longer than its frame",
+        ))?;
     check_header_size(head)?;
     let head = pb::Message::decode(head)?;
     let carries_tail = matches!(
@@ -174,7 +176,9 @@ fn check_repeated_value_count(mut body: &[u8]) -> Result<(), DecodeError> {
         skip_field(kind, number, &mut body, DecodeContext::default())?;
         values += 1;
         if values > REPEATED_VALUES_MAX {
-            return Err(DecodeError::Malformed("the raft message has too many repeated field values"));
+            return Err(DecodeError::Malformed(
+                "the raft message has too many repeated field values",
+            ));
         }
     }
     Ok(())

@@ -242,7 +242,9 @@ impl ApplierWorker {
                         syncing.store(false, Ordering::Release);
                         return;
                     }
-                    Err(error) => NodeEvent::Failed(format!("failed to sync the state machine to disk: {error}")),
+                    Err(error) => {
+                        NodeEvent::Failed(format!("failed to sync the state machine to disk: {error}"))
+                    }
                 };
                 syncing.store(false, Ordering::Release);
                 // The send fails if the loop has exited, in which case no compaction is needed.

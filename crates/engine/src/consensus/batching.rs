@@ -110,7 +110,10 @@ mod tests {
         let (mut rounds, at) = (WriteBatcher::default(), test_clock());
         assert!(rounds.should_flush(1, false, at(0)));
         assert!(!rounds.should_flush(1, true, at(1)));
-        assert!(rounds.should_flush(2, false, at(2)), "the first round is committed");
+        assert!(
+            rounds.should_flush(2, false, at(2)),
+            "the first round is committed"
+        );
         assert!(!rounds.should_flush(1, true, at(3)));
         assert_eq!(rounds.next_deadline(), Some(at(8)));
         assert!(rounds.should_flush(1, true, at(8)), "members that are far away");
@@ -122,7 +125,10 @@ mod tests {
     fn clients_of_large_batch_are_batched_together_again() {
         let (mut rounds, at) = (WriteBatcher::default(), test_clock());
         assert!(rounds.should_flush(12, false, at(0)));
-        assert!(!rounds.should_flush(10, false, at(2)), "nine of twelve are expected");
+        assert!(
+            !rounds.should_flush(10, false, at(2)),
+            "nine of twelve are expected"
+        );
         assert!(!rounds.should_flush(18, false, at(3)));
         assert!(rounds.should_flush(19, false, at(3)));
     }

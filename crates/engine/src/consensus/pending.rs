@@ -121,7 +121,13 @@ impl PendingOperations {
         &self,
         essential: bool,
         encode: impl FnOnce(u64, u64) -> Bytes,
-    ) -> Result<(PendingOperationId, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
+    ) -> Result<
+        (
+            PendingOperationId,
+            oneshot::Receiver<Result<Outcome, ProposeError>>,
+        ),
+        ProposeError,
+    > {
         let mut inner = self.lock();
         if let Some(reason) = &inner.closed {
             return Err(reason.clone());

@@ -160,7 +160,10 @@ async fn state_machine_panic_fails_node() {
         reason.contains("state machine") && reason.contains("a seeded fault"),
         "{reason}"
     );
-    assert!(matches!(node.create_namespace("test").await, Err(ProposeError::Failed(_))));
+    assert!(matches!(
+        node.create_namespace("test").await,
+        Err(ProposeError::Failed(_))
+    ));
     node.stop().await;
 }
 

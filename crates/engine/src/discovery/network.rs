@@ -83,7 +83,8 @@ impl PendingForwards {
             highest_known_timestamp,
             operation: operation.clone(),
         };
-        link.send(wire::encode_forward_frame(&Frame::Request(request))).ok()?;
+        link.send(wire::encode_forward_frame(&Frame::Request(request)))
+            .ok()?;
         let (response, reply) = oneshot::channel();
         waiting.requests.insert(id, (link.id(), response));
         Some(PendingForward {
@@ -132,7 +133,9 @@ impl Discovery {
     /// # Cancel safety
     /// If the future is dropped, the operation may still be executed; its result is discarded.
     pub async fn handle_operation(&self, operation: InstanceOperation) -> OperationResult {
-        let Some((to, asked, above)) = self.route_operation(&operation) else { return self.execute(operation); };
+        let Some((to, asked, above)) = self.route_operation(&operation) else {
+            return self.execute(operation);
+        };
         let Some(mut in_flight) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);
         };
@@ -208,7 +211,10 @@ impl Discovery {
                     link.close();
                     return Ok(());
                 };
-                if link.send(wire::encode_forward_frame(&Frame::Reply(reply))).is_err() {
+                if link
+                    .send(wire::encode_forward_frame(&Frame::Reply(reply)))
+                    .is_err()
+                {
                     link.close();
                 }
             }

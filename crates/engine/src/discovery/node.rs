@@ -12,10 +12,10 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
+use super::naming_loader::{NamingDataLoader, NamingLoadState};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
-use super::naming_loader::{NamingLoadState, NamingDataLoader};
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
@@ -305,8 +305,6 @@ impl Discovery {
         let _first = self.disconnect_clients.set(hang_up);
     }
 
-    
-
     /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
         CLOCK_START_MS + duration_to_ms(clock::now() - self.started)
@@ -441,13 +439,20 @@ impl Discovery {
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
     /// node knows for the instance. `None` if this node is responsible.
-    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> Option<(u64, Timestamp, Timestamp)> {
+    pub(super) fn route_operation(
+        &self,
+        operation: &InstanceOperation,
+    ) -> Option<(u64, Timestamp, Timestamp)> {
         let shared = self.lock();
         let registry = &shared.registry;
         let to = shared.responsible_node(&operation.service);
         (to != self.node).then(|| {
             let now = registry.logical_times(self.now_ms()).records;
-            (to, now, registry.highest_timestamp(&operation.service, &operation.endpoint))
+            (
+                to,
+                now,
+                registry.highest_timestamp(&operation.service, &operation.endpoint),
+            )
         })
     }
 
@@ -660,7 +665,9 @@ impl Discovery {
         shared.response_cache = ResponseCache::new(Arc::clone(&self.capacity));
         shared.last_known = SavedRecords::new();
         shared.records_restored = false;
-        shared.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS);
+        shared
+            .distro
+            .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS);
         true
     }
 

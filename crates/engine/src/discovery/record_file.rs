@@ -264,7 +264,7 @@ impl Discovery {
         }
     }
 
-    /// Writes all changes that are missing from the file, if there are any. Blocks.
+    /// Flushes pending instance changes to the file. Blocks.
     pub(super) fn save_records_now(&self) {
         let mut keeper = self.lock_record_writer();
         if keeper.is_save_due(self) {

@@ -12,8 +12,8 @@ use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Timestamp,
-    View, bucket_index, preserved,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot,
+    Timestamp, View, bucket_index, preserved,
 };
 
 /// How long clients may cache a response, in milliseconds: `cacheMillis`.
@@ -160,7 +160,7 @@ pub(super) struct RenderJob {
 #[derive(Debug)]
 enum RenderSource {
     Snapshot(Arc<ServiceSnapshot>),
-    /// A cached response that is identical except for a lower timestamp.
+    /// A cached response with the same instances, in which only the timestamp must be updated.
     PreviousResponse(SharedJson),
 }
 

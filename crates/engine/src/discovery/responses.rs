@@ -28,7 +28,10 @@ impl DiscoveryState {
         filter: &Filter,
         form: ResponseFormat,
     ) -> (Timestamp, ResponseLookup) {
-        let state = self.registry.service_timestamps(service).map(|(content, _)| content);
+        let state = self
+            .registry
+            .service_timestamps(service)
+            .map(|(content, _)| content);
         let found = if seeded::is_enabled(Bug::EmptyAtOnce)
             && now_ms < CLOCK_START_MS + INJECTED_EMPTY_INSTANCE_LIST_MS
         {

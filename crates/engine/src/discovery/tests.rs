@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::naming_loader::{NamingLoadState, NamingDataLoader};
+use super::naming_loader::{NamingDataLoader, NamingLoadState};
 use super::*;
 use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
@@ -341,7 +341,10 @@ async fn registration_timestamp_exceeds_forwarder_timestamp() {
         highest_known_timestamp,
         ..forwarded_request(highest_known_timestamp, register_operation())
     };
-    assert_eq!(execute_forwarded_request(&node, again), Some(OperationResult::Success));
+    assert_eq!(
+        execute_forwarded_request(&node, again),
+        Some(OperationResult::Success)
+    );
     assert!(
         highest() > highest_known_timestamp,
         "no redo: a deregistration of that stamp would hide it"
@@ -632,7 +635,7 @@ async fn single_node_restores_records_after_restart() {
     }
 }
 
-/// The inode of the record file. Each rewrite changes it.
+/// The inode of the file with the saved instances. Each rewrite changes it.
 #[cfg(unix)]
 fn inode(dir: &std::path::Path) -> u64 {
     use std::os::unix::fs::MetadataExt as _;

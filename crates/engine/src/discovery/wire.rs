@@ -395,7 +395,11 @@ fn owner_from_wire(connection: &str) -> Owner {
     }
 }
 
-fn delta_from_wire(service: &ServiceKey, service_stamp: Timestamp, delta: pb::Delta) -> Result<Delta, WireError> {
+fn delta_from_wire(
+    service: &ServiceKey,
+    service_stamp: Timestamp,
+    delta: pb::Delta,
+) -> Result<Delta, WireError> {
     let owner = owner_from_wire(&delta.connection);
     let body = match delta.written {
         None => None,

@@ -243,8 +243,11 @@ impl ConnectionTask {
                         .fetch_add(1, Ordering::Relaxed);
                 }
                 let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server
-                    .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
+                self.server.log_connection_failure(
+                    self.connection.remote,
+                    "gRPC connection was rejected",
+                    &reason,
+                );
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
@@ -257,8 +260,11 @@ impl ConnectionTask {
                 }
                 let reason =
                     "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server
-                    .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
+                self.server.log_connection_failure(
+                    self.connection.remote,
+                    "gRPC connection was rejected",
+                    &reason,
+                );
                 self.drain(DISCONNECT_GRACE_PERIOD);
             }
             Err(exchange) => {

@@ -221,7 +221,12 @@ impl ProbeSchedule {
         }
     }
 
-    fn set_cluster_settings(&mut self, service: &ServiceKey, cluster: &Arc<str>, set: Option<&ClusterMetadata>) {
+    fn set_cluster_settings(
+        &mut self,
+        service: &ServiceKey,
+        cluster: &Arc<str>,
+        set: Option<&ClusterMetadata>,
+    ) {
         let place = (service.clone(), Arc::clone(cluster));
         let Some(set) = set else {
             self.clusters.remove(&place);

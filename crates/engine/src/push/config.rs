@@ -434,7 +434,10 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
-        let (a, b) = (watch_configs(&push, "1", &["x", "y"]), watch_configs(&push, "2", &["y", "z"]));
+        let (a, b) = (
+            watch_configs(&push, "1", &["x", "y"]),
+            watch_configs(&push, "2", &["y", "z"]),
+        );
         push.on_change(vec![
             config_changed_event("x"),
             config_changed_event("none"),

@@ -131,7 +131,9 @@ mod tests {
     #[tokio::test]
     async fn dirty_item_wakes_waiting_task() {
         let marks = DirtySet::default();
-        let (due, ()) = tokio::join!(marks.wait_for_changes(), async { marks.mark_dirty(0, clock::now()) });
+        let (due, ()) = tokio::join!(marks.wait_for_changes(), async {
+            marks.mark_dirty(0, clock::now())
+        });
         assert_eq!(due.selection, ItemSelection::Some([0].into()));
     }
 }

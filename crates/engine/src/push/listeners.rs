@@ -496,7 +496,9 @@ mod tests {
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name))
+                .map(|(name, _)| {
+                    WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name)
+                })
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;

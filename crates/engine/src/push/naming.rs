@@ -15,7 +15,7 @@ use tokio::time::{Instant, sleep_until};
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
 use super::dirty_set::DirtySet;
 use super::fuzzy::FuzzyPush;
-use super::listeners::{WatchIndex, Slot, WatcherId};
+use super::listeners::{Slot, WatchIndex, WatcherId};
 use super::pacing::{PushPacer, coalescing_window};
 use super::subscription_storm::SubscriptionStormDetector;
 use crate::capacity::Capacity;
@@ -176,7 +176,9 @@ impl NamingPush {
             };
             subscribers += step.len();
             for watcher in step {
-                watcher.marks.mark_dirty(WatcherTask::Service(service.clone()), since);
+                watcher
+                    .marks
+                    .mark_dirty(WatcherTask::Service(service.clone()), since);
                 yield_periodically(marked).await;
             }
         }

@@ -147,7 +147,10 @@ mod tests {
         }]);
     }
 
-    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut ClientWithoutListeners) -> Option<Vec<String>> {
+    async fn wait_for_notification(
+        push: &Arc<ConfigPush>,
+        newcomer: &mut ClientWithoutListeners,
+    ) -> Option<Vec<String>> {
         let changes = tokio::select! {
             changes = tokio::time::timeout(Duration::from_secs(1), newcomer.wait_for_changes()) => changes.ok()?,
             () = Arc::clone(push).run() => unreachable!("the pusher does not end"),

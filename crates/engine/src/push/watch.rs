@@ -20,7 +20,11 @@ pub struct ClientConfigWatches {
 }
 
 impl ClientConfigWatches {
-    pub(super) fn new(push: Arc<ConfigPush>, id: WatcherId, watcher: Arc<ConfigWatcher>) -> ClientConfigWatches {
+    pub(super) fn new(
+        push: Arc<ConfigPush>,
+        id: WatcherId,
+        watcher: Arc<ConfigWatcher>,
+    ) -> ClientConfigWatches {
         ClientConfigWatches {
             push,
             id,

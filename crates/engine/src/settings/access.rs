@@ -169,12 +169,14 @@ fn read_first_administrator(sources: &mut Sources) -> Option<(String, Secret)> {
     }
     // A node that has already run with a password of invalid length still starts, and ignores the password.
     let is_new = !sources.existing_data().has_data;
-    let password = sources.read_secret(ADMIN_PASSWORD_SETTING, |text| {
-        match PasswordHash::check_password_length(text) {
-            Err(error) if is_new => Err(error.to_string()),
-            _ => Ok(Secret::new(text.to_owned())),
-        }
-    })?;
+    let password =
+        sources.read_secret(
+            ADMIN_PASSWORD_SETTING,
+            |text| match PasswordHash::check_password_length(text) {
+                Err(error) if is_new => Err(error.to_string()),
+                _ => Ok(Secret::new(text.to_owned())),
+            },
+        )?;
     if let Err(error) = PasswordHash::check_password_length(password.expose()) {
         sources.warn(format!("{ADMIN_PASSWORD_SETTING} has no effect: {error}"));
         return None;

@@ -50,7 +50,10 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
-        sources.report_error("RNACOS_DNS_PORT", "the DNS port must differ from the HTTP and gRPC ports");
+        sources.report_error(
+            "RNACOS_DNS_PORT",
+            "the DNS port must differ from the HTTP and gRPC ports",
+        );
     }
     Some(Dns {
         address: SocketAddr::new(host, port),

@@ -63,8 +63,7 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let plain = oauth2::read(sources);
     let oidc = oidc::read(sources);
     if plain.is_some() && oidc.is_some() {
-        let expected =
-            "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
+        let expected = "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
              remove one of them";
         sources.report_error(oauth2::ENABLE, expected);
     }
@@ -199,7 +198,10 @@ fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static 
     let path = sources.read_optional(file, value::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
-            sources.report_error(file, &format!("this setting conflicts with {name}: remove one of them"));
+            sources.report_error(
+                file,
+                &format!("this setting conflicts with {name}: remove one of them"),
+            );
             Some(StoredSecret::Text(text))
         }
         (Some(text), None) => Some(StoredSecret::Text(text)),

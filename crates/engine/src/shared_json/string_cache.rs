@@ -154,7 +154,11 @@ mod tests {
         drop(encoded_bytes(&texts, &quick).await);
         let kept_after_sweeps = async |sweeps: u32| {
             let time = SWEEP_INTERVAL * sweeps + SWEEP_INTERVAL / 2;
-            assert!(tokio::time::timeout(time, texts.run_eviction_loop()).await.is_err());
+            assert!(
+                tokio::time::timeout(time, texts.run_eviction_loop())
+                    .await
+                    .is_err()
+            );
             texts.lock().entries.len()
         };
         assert_eq!((kept_after_sweeps(1).await, kept_after_sweeps(5).await), (2, 1));

@@ -119,9 +119,10 @@ impl CertificateKeyPair {
                 key: key.to_owned(),
             },
             // Certificate and key are decoded in one step; the error variant shows which of them is invalid.
-            rustls::Error::InvalidCertificate(reason) => {
-                invalid_content_error(chain, format!("the file contains an invalid certificate: {reason:?}"))
-            }
+            rustls::Error::InvalidCertificate(reason) => invalid_content_error(
+                chain,
+                format!("the file contains an invalid certificate: {reason:?}"),
+            ),
             other => invalid_content_error(key, format!("the file contains an invalid private key: {other}")),
         };
         let certified = CertifiedKey::from_der(ders, der, &ring::default_provider()).map_err(unusable)?;
@@ -167,7 +168,10 @@ impl ClientCaBundle {
         let ders = parse_certificates(file, pem)?;
         let shown = ders.iter().map(Certificate::from_der).collect();
         let unusable = |reason: String| {
-            invalid_content_error(file, format!("the file contains no valid CA certificate: {reason}"))
+            invalid_content_error(
+                file,
+                format!("the file contains no valid CA certificate: {reason}"),
+            )
         };
         let mut roots = RootCertStore::empty();
         for der in ders {
@@ -210,8 +214,8 @@ fn invalid_content_error(path: &Path, problem: impl Into<String>) -> TlsError {
 /// Parses all certificates of a PEM file. Fails if there are none.
 fn parse_certificates(path: &Path, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, TlsError> {
     let found: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(pem).collect();
-    let found =
-        found.map_err(|error| invalid_content_error(path, format!("the file is not a valid PEM file: {error}")))?;
+    let found = found
+        .map_err(|error| invalid_content_error(path, format!("the file is not a valid PEM file: {error}")))?;
     if found.is_empty() {
         return Err(invalid_content_error(
             path,
@@ -248,7 +252,9 @@ fn is_encrypted(pem: &[u8]) -> bool {
 fn missing_section_message(found: &[u8], wanted: &str, convert: &str) -> String {
     // DER begins with a sequence, and so does PKCS#12.
     if found.first() == Some(&0x30) {
-        return format!("the file contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)");
+        return format!(
+            "the file contains no {wanted} in PEM format: convert it (`{convert} -in OLD -out NEW`)"
+        );
     }
     let other = String::from_utf8_lossy(found);
     let other = other

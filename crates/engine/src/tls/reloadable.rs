@@ -166,7 +166,12 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
     }
 
     async fn read_file_metadata(self: Arc<Reloadable<T>>) -> Vec<Option<FileTimestamp>> {
-        let stamps = move || self.files.iter().map(|file| FileTimestamp::from_path(file)).collect();
+        let stamps = move || {
+            self.files
+                .iter()
+                .map(|file| FileTimestamp::from_path(file))
+                .collect()
+        };
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }

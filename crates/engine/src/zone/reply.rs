@@ -209,7 +209,10 @@ impl<'a> Reply<'a> {
             "DNS records must not exceed the response size limit"
         );
         let written = self.header.emit(&mut BinEncoder::new(self.bytes));
-        assert!(written.is_ok(), "the buffer has space reserved for the DNS header");
+        assert!(
+            written.is_ok(),
+            "the buffer has space reserved for the DNS header"
+        );
     }
 
     fn write_soa_record(&mut self) {

@@ -100,7 +100,9 @@ impl ConfiguredGroups {
                     .await?
             }
             None if !is_active_directory => self.walk_nested_groups(connection, entry, None).await?,
-            None if has_member_of_attribute(entry) => self.query_active_directory_groups(connection, entry).await?,
+            None if has_member_of_attribute(entry) => {
+                self.query_active_directory_groups(connection, entry).await?
+            }
             // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_components(&entry.0.dn);

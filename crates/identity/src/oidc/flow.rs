@@ -156,7 +156,11 @@ mod tests {
             (NOW_S - 61, false),
             (NOW_S + LOGIN_COOKIE_TTL_S + CLOCK_SKEW_S, false),
         ] {
-            assert_eq!(LoginFlow::from_cookie(&cookie, now_s).is_some(), counts, "{now_s}");
+            assert_eq!(
+                LoginFlow::from_cookie(&cookie, now_s).is_some(),
+                counts,
+                "{now_s}"
+            );
         }
     }
 

@@ -28,8 +28,11 @@ impl ServerReader<'_> {
             0 => Ok(()),
             count => {
                 let what = format!("gray versions in {id} without a stable version ({count})");
-                self.emit(SkippedItem::skip_event(what, "these gray versions are not listed by the source's API"))
-                    .await
+                self.emit(SkippedItem::skip_event(
+                    what,
+                    "these gray versions are not listed by the source's API",
+                ))
+                .await
             }
         }
     }

@@ -87,7 +87,8 @@ fn read_messages(path: &Path, from: u64) -> Result<impl Iterator<Item = Result<V
     file.seek(SeekFrom::Start(from))
         .map_err(SourceError::io_error_mapper(path))?;
     let path = path.to_owned();
-    Ok(read_frames(BufReader::new(file)).map(move |message| message.map_err(SourceError::io_error_mapper(&path))))
+    Ok(read_frames(BufReader::new(file))
+        .map(move |message| message.map_err(SourceError::io_error_mapper(&path))))
 }
 
 fn corrupt_file_error(path: &Path, reason: &dyn std::fmt::Display) -> SourceError {

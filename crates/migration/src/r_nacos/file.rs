@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
-use super::tarball::{self, read_tarball};
 use super::export_file::{MAGIC, read_export_file};
+use super::tarball::{self, read_tarball};
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.

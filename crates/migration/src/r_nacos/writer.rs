@@ -5,11 +5,11 @@ use std::io::{self, Write};
 
 use prost::Message;
 
+use super::export_file::MAGIC;
 use super::grants::Grants;
 use super::messages::{
-    Config, Instance, Namespace, TableName, ExportFileHeader, ExportFileRecord, User, VERSIONS_MAX, Version,
+    Config, ExportFileHeader, ExportFileRecord, Instance, Namespace, TableName, User, VERSIONS_MAX, Version,
 };
-use super::export_file::MAGIC;
 use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 

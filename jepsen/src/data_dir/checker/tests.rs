@@ -87,7 +87,11 @@ fn wrong_response_panic_crash_and_hang_are_rejected() {
             corruption_case(SampleKind::Lone, Corruption::Truncated),
             corruption_case(SampleKind::Member, Corruption::Truncated),
         ] {
-            assert_rejected(&case, &observed_behavior(&[start.clone(), serving_start_attempt()]), reason);
+            assert_rejected(
+                &case,
+                &observed_behavior(&[start.clone(), serving_start_attempt()]),
+                reason,
+            );
         }
     }
 }
@@ -98,8 +102,14 @@ fn transient_fault_must_be_reported_and_leave_no_trace() {
         failing_syscall_case("read"),
         exited_start_attempt("cannot read mark: Input/output error"),
     );
-    assert_accepted(&case, &observed_behavior(&[named.clone(), serving_start_attempt()]));
-    assert_accepted(&case, &observed_behavior(&[serving_start_attempt(), serving_start_attempt()]));
+    assert_accepted(
+        &case,
+        &observed_behavior(&[named.clone(), serving_start_attempt()]),
+    );
+    assert_accepted(
+        &case,
+        &observed_behavior(&[serving_start_attempt(), serving_start_attempt()]),
+    );
     assert_rejected(
         &case,
         &observed_behavior(&[exited_start_attempt(CORRUPTION_LOG_LINE), serving_start_attempt()]),
@@ -141,7 +151,10 @@ fn startup_error_must_name_stray_file_or_missing_permission() {
     );
     assert_accepted(
         &stray,
-        &observed_behavior(&[exited_start_attempt("remove db/wal/.nfs1"), serving_start_attempt()]),
+        &observed_behavior(&[
+            exited_start_attempt("remove db/wal/.nfs1"),
+            serving_start_attempt(),
+        ]),
     );
     assert_rejected(
         &stray,
@@ -150,7 +163,10 @@ fn startup_error_must_name_stray_file_or_missing_permission() {
     );
     assert_accepted(
         &unreadable,
-        &observed_behavior(&[exited_start_attempt("mark: Permission denied"), serving_start_attempt()]),
+        &observed_behavior(&[
+            exited_start_attempt("mark: Permission denied"),
+            serving_start_attempt(),
+        ]),
     );
     assert_rejected(
         &unreadable,
@@ -206,7 +222,10 @@ fn member_must_recover_without_crashing_peers() {
 #[test]
 fn failing_single_node_must_report_cause_and_delete_nothing() {
     let case = corruption_case(SampleKind::LoneCut, Corruption::Missing);
-    assert_accepted(&case, &observed_behavior(&[exited_start_attempt(CORRUPTION_LOG_LINE)]));
+    assert_accepted(
+        &case,
+        &observed_behavior(&[exited_start_attempt(CORRUPTION_LOG_LINE)]),
+    );
     assert_rejected(
         &case,
         &observed_behavior(&[exited_start_attempt("Error: Unrecoverable")]),
@@ -233,7 +252,10 @@ fn failing_single_node_must_report_cause_and_delete_nothing() {
 fn serving_single_node_must_report_remaining_corruption() {
     let case = corruption_case(SampleKind::Lone, Corruption::History);
     let partly = |output| running_start_attempt(ServedData::Configs("500".into()), output);
-    assert_accepted(&case, &observed_behavior(&[partly(CORRUPTION_LOG_LINE), partly("")]));
+    assert_accepted(
+        &case,
+        &observed_behavior(&[partly(CORRUPTION_LOG_LINE), partly("")]),
+    );
     assert_rejected(
         &case,
         &observed_behavior(&[partly(""), partly("")]),

@@ -162,10 +162,13 @@ fn match_index_is_reconfirmed_after_each_restart() {
         incarnation: Incarnation(20),
         entry: entry_id(1, 2),
     };
-    let reported = node.take_sent_messages().into_iter().find_map(|(to, body)| match body {
-        Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.last_acknowledged),
-        _ => None,
-    });
+    let reported = node
+        .take_sent_messages()
+        .into_iter()
+        .find_map(|(to, body)| match body {
+            Body::Heartbeat(heartbeat) if to == 2 => Some(heartbeat.last_acknowledged),
+            _ => None,
+        });
     assert_eq!(reported, Some(Some(held)));
     node.receive_message_from(anew, 1, accepted_reply(2));
     assert_eq!(node.status().committed, Index(2));

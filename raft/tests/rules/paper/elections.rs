@@ -189,7 +189,11 @@ fn voter_rejects_candidate_with_stale_log() {
         node.tick(30);
         node.take_sent_messages();
         node.receive_message(2, 5, vote_request(5, last));
-        assert_eq!(vote_results(&node.take_sent_messages()), [(2, expected)], "{last:?}");
+        assert_eq!(
+            vote_results(&node.take_sent_messages()),
+            [(2, expected)],
+            "{last:?}"
+        );
     }
 }
 

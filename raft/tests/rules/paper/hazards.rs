@@ -2,7 +2,7 @@
 
 use super::*;
 use raft::{
-    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, DataLossRepaired,
+    Config, DataLossRepaired, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal,
 };
 
 fn heartbeat_reply(round: u64) -> Body {
@@ -446,7 +446,10 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
         id: ProposalId(5),
         result: Err(Refusal::NoLeader),
     };
-    assert_eq!(node.take_sent_messages(), [(2, Body::ForwardReply(vec![outcome]))]);
+    assert_eq!(
+        node.take_sent_messages(),
+        [(2, Body::ForwardReply(vec![outcome]))]
+    );
     node.take_transcript();
     node.receive_message(2, 0, Body::ForwardReply(vec![outcome]));
     assert_eq!(
@@ -509,7 +512,10 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new();
     node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Critical));
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    assert_eq!(node.take_sent_messages(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
+    assert_eq!(
+        node.take_sent_messages(),
+        [(2, Body::AppendReply(AppendReply::NoSpace))]
+    );
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     node.tick(40);
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
@@ -557,12 +563,14 @@ fn reads_fail_when_no_op_cannot_commit() {
                 .into_iter()
                 .filter(|line| line.contains("read 7")),
         );
-        reported
-            .1
-            .extend(node.take_sent_messages().into_iter().filter_map(|(to, body)| match body {
-                Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
-                _ => None,
-            }));
+        reported.1.extend(
+            node.take_sent_messages()
+                .into_iter()
+                .filter_map(|(to, body)| match body {
+                    Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
+                    _ => None,
+                }),
+        );
     }
     assert_eq!(node.status().role, RoleKind::Leader, "it is heard");
     assert_eq!(reported.0.len(), 1, "{reported:?}");

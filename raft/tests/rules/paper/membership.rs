@@ -125,7 +125,9 @@ fn removed_leader_steps_down_after_commit() {
         (RoleKind::Learner, Index(3))
     );
     assert!(
-        node.take_sent_messages().iter().any(|(_, body)| *body == Body::TimeoutNow),
+        node.take_sent_messages()
+            .iter()
+            .any(|(_, body)| *body == Body::TimeoutNow),
         "hands over"
     );
     node.tick(200);

@@ -96,7 +96,10 @@ fn stale_append_does_not_truncate() {
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 0));
     assert_eq!(node.status().last, Index(4));
-    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
+    assert_eq!(
+        node.take_sent_messages(),
+        [(2, accepted_reply(2)), (2, accepted_reply(3))]
+    );
 }
 
 /// An append from before a compaction has no effect, and triggers no request for compacted entries. See
@@ -110,7 +113,10 @@ fn append_before_compaction_point_is_harmless() {
     node.take_sent_messages();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1, 1], 1, 0));
-    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
+    assert_eq!(
+        node.take_sent_messages(),
+        [(2, accepted_reply(3)), (2, accepted_reply(5))]
+    );
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
@@ -135,7 +141,10 @@ fn follower_acks_only_after_sync() {
         "an empty append must not acknowledge what is not durable either"
     );
     node.resume_disk();
-    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
+    assert_eq!(
+        node.take_sent_messages(),
+        [(2, accepted_reply(3)), (2, accepted_reply(3))]
+    );
     assert_eq!(node.status().applied, Index(3));
 }
 
@@ -282,7 +291,10 @@ fn commit_announcement_is_not_acknowledged() {
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
-    assert_eq!((node.take_sent_messages(), node.status().committed), (vec![], Index(2)));
+    assert_eq!(
+        (node.take_sent_messages(), node.status().committed),
+        (vec![], Index(2))
+    );
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
     assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
 }

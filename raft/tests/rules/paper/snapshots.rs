@@ -107,7 +107,10 @@ fn snapshot_install_steps_are_ordered() {
         chunk_offset: None,
         installed: Some(Index(9)),
     };
-    assert_eq!(node.take_sent_messages().pop(), Some((2, Body::SnapshotReply(installed))));
+    assert_eq!(
+        node.take_sent_messages().pop(),
+        Some((2, Body::SnapshotReply(installed)))
+    );
 }
 
 /// Writes entries, and allows the log to be compacted up to the applied index.

@@ -1,6 +1,6 @@
 //! A rejection is definitive: an operation that was rejected and not retried never takes effect.
 
-use super::{CheckResult, Violation, IntegerMap};
+use super::{CheckResult, IntegerMap, Violation};
 
 #[derive(Debug, Default)]
 pub(crate) struct DefiniteRejections {

@@ -2,7 +2,7 @@
 
 use raft::Term;
 
-use super::{CheckResult, MemberUid, Violation, IntegerMap};
+use super::{CheckResult, IntegerMap, MemberUid, Violation};
 
 #[derive(Debug, Default)]
 pub(crate) struct ElectionSafety {

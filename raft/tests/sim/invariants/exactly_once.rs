@@ -4,7 +4,7 @@
 use raft::Index;
 
 use super::super::state_machine::ApplyOutcome;
-use super::{CheckResult, Violation, IntegerMap};
+use super::{CheckResult, IntegerMap, Violation};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {

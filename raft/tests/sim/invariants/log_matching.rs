@@ -5,7 +5,7 @@
 
 use raft::{Entry, EntryId};
 
-use super::{MemberUid, Violation, IntegerMap};
+use super::{IntegerMap, MemberUid, Violation};
 
 #[derive(Clone, Copy, Debug)]
 struct SeenEntry {

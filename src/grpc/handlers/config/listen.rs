@@ -76,8 +76,7 @@ async fn find_changed_configs(
     if !permissions.is_authenticated() {
         admitted.clone()?;
     }
-    let may_read =
-        |entry: &ListenedConfig| permissions.has_permission(&config_read_permission(&entry.key));
+    let may_read = |entry: &ListenedConfig| permissions.has_permission(&config_read_permission(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
     let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;

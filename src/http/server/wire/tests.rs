@@ -92,7 +92,11 @@ async fn fragmented_line_is_passed_on_intact() {
 async fn oversized_line_is_rejected_with_readable_reason() {
     let (mut client, mut wire, exchange) = connected_adapter();
     let sender = tokio::task::spawn(async move {
-        drop(client.write_all(&post_with_long_query(LONG_LINE_BYTES_MAX + 1)).await);
+        drop(
+            client
+                .write_all(&post_with_long_query(LONG_LINE_BYTES_MAX + 1))
+                .await,
+        );
         let mut response = String::new();
         client.read_to_string(&mut response).await.unwrap();
         response
@@ -140,7 +144,11 @@ async fn head_timeout_is_shorter_than_idle_timeout() {
     let start = clock::now();
     client.write_all(b"GET /a HTTP").await.unwrap();
     assert_eq!(read_available_bytes(&mut wire).await.len(), 11);
-    assert_eq!(read_available_bytes(&mut wire).await.len(), 0, "the end of the connection");
+    assert_eq!(
+        read_available_bytes(&mut wire).await.len(),
+        0,
+        "the end of the connection"
+    );
     assert_eq!(clock::now() - start, HEAD_TIMEOUT);
 
     let (mut client, mut wire, exchange_2) = self::connected_adapter();

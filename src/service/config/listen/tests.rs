@@ -278,14 +278,20 @@ async fn unreadable_config_does_not_hide_other_changes() {
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("a", "2");
     });
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["a"]), 6));
+    assert_eq!(
+        (changed, started.elapsed().as_secs()),
+        (ok_with_data_ids(&["a"]), 6)
+    );
 
     // The permission is granted after four seconds.
     let started = clock::now();
     let granted = |key: &ConfigKey| no_secret(key) || started.elapsed() >= Duration::from_secs(4);
     let client = [("secret", "0"), ("a", "2")];
     let changed = node.poll_with_permissions(&client, &stop, &granted).await;
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["secret"]), 4));
+    assert_eq!(
+        (changed, started.elapsed().as_secs()),
+        (ok_with_data_ids(&["secret"]), 4)
+    );
 
     // A client that may read nothing gets an error when a config changes.
     let (changed, ()) = tokio::join!(

@@ -18,7 +18,7 @@ use super::ConfigWatch;
 use domain::config::ClientLabels;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
-use engine::push::{ConfigPush, ClientWithoutListeners, Outbox};
+use engine::push::{ClientWithoutListeners, ConfigPush, Outbox};
 
 /// Prefix of the client version string that identifies the Rust SDK.
 const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";

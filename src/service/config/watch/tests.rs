@@ -354,7 +354,10 @@ async fn burst_is_coalesced_and_last_change_notifies() {
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "0"), ("b", "0")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         for content in 1..=1_000 {
             node.publish("a", &content.to_string());
             node.publish("b", &content.to_string());
@@ -386,7 +389,10 @@ async fn unacknowledged_notification_does_not_block_other_configs() {
     };
     run_with_pusher(&node, &watch, &client, async {
         let has = [("deaf", "0"), ("b", "0")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         node.publish("deaf", "1");
         for content in ["1", "2", "3"] {
             node.publish("b", content);
@@ -480,7 +486,10 @@ async fn watches_end_on_unlisten_and_disconnect() {
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         assert_eq!(
             send_listen_request(&node, &watch, &has).await,
             ok_with_data_ids(&[]),
@@ -511,7 +520,10 @@ async fn snapshot_install_notifies_possibly_stale_configs() {
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("b", "1"), ("c", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         node.publish("c", "2");
         wait_for_notification_delay().await;
         assert_eq!(client.notified_data_ids(), ["c"]);
@@ -535,7 +547,10 @@ async fn ten_thousand_keys_in_one_request() {
     let node = ScriptedNode::new(&configs);
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &configs).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &configs).await,
+            ok_with_data_ids(&[])
+        );
         assert_eq!(node.push.watch_counts(), (1, 10_000, 10_000));
         let old: Vec<_> = configs.iter().map(|(name, _)| (*name, "0")).collect();
         let changed = send_listen_request(&node, &watch, &old).await.expect("a leader");
@@ -657,7 +672,8 @@ async fn gray_version_notifies_only_matching_clients() {
         config: ConfigId(1),
         history: HistoryId(1),
     };
-    let Ok(VersionsAfterChange::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after) else {
+    let Ok(VersionsAfterChange::Gray(_, grays)) = publish(before, &variant, numbers).map(|edit| edit.after)
+    else {
         panic!("no variant");
     };
     let versions = |formal: &str, grays: &GrayVersions| ConfigVersionMd5s {

@@ -31,7 +31,10 @@ impl NamingClient {
     }
 
     /// Checks for each subscription whether the client may read the service.
-    pub fn recheck_permissions(&self, may_read: &mut dyn FnMut(&ServiceKey) -> bool) -> PermissionRecheckCounts {
+    pub fn recheck_permissions(
+        &self,
+        may_read: &mut dyn FnMut(&ServiceKey) -> bool,
+    ) -> PermissionRecheckCounts {
         let mut reviewed = PermissionRecheckCounts::default();
         for service in self.subscribed_services() {
             if !may_read(&service)

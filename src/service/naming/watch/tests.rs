@@ -227,7 +227,8 @@ async fn denied_subscription_resumes_once_permitted() {
     let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    let counts = |reviewed: PermissionRecheckCounts| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
+    let counts =
+        |reviewed: PermissionRecheckCounts| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
@@ -418,20 +419,29 @@ async fn only_live_clients_are_reregistered() {
     assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
+        (
+            pusher.with_log(|carried| carried.probe_count),
+            world.instance_ports()
+        ),
         (1, vec![])
     );
     pusher.with_log(|carried| carried.is_alive = true);
     tokio::time::sleep(SECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
+        (
+            pusher.with_log(|carried| carried.probe_count),
+            world.instance_ports()
+        ),
         (2, vec![1])
     );
     deregister_on_other_node(&world, 3);
     assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
+        (
+            pusher.with_log(|carried| carried.probe_count),
+            world.instance_ports()
+        ),
         (3, vec![1])
     );
 }
@@ -528,7 +538,11 @@ async fn all_subscribers_converge_to_current_list() {
         for (who, (client, pusher)) in subscribers.iter().enumerate() {
             let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
             if client.subscription_count() == 1 {
-                assert_eq!(last, Some(world.instance_ports()), "seed {seed}, subscriber {who}");
+                assert_eq!(
+                    last,
+                    Some(world.instance_ports()),
+                    "seed {seed}, subscriber {who}"
+                );
             }
         }
     }

@@ -22,7 +22,10 @@ struct ReleaseBatch<'a> {
 }
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
-fn current_or_new_batch<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
+fn current_or_new_batch<'p, 'a>(
+    parts: &'p mut Vec<ReleaseBatch<'a>>,
+    bytes: usize,
+) -> &'p mut ReleaseBatch<'a> {
     let has_room = |part: &ReleaseBatch<'_>| {
         part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
     };

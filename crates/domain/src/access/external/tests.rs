@@ -69,12 +69,19 @@ fn login_keeps_user_and_replaces_mapped_roles() {
         Ok(0)
     );
     assert_eq!(
-        apply_edit(&mut directory, 4, &external_login_edit("anna", "1", &[ADMINISTRATOR_ROLE])),
+        apply_edit(
+            &mut directory,
+            4,
+            &external_login_edit("anna", "1", &[ADMINISTRATOR_ROLE])
+        ),
         Ok(1)
     );
     assert_eq!(role_names(&directory, "ann"), [ADMINISTRATOR_ROLE]);
     assert!(directory.is_administrator("ann") && !directory.has_binding("ann", ADMINISTRATOR_ROLE));
-    assert_eq!(apply_edit(&mut directory, 5, &external_login_edit("anna", "1", &[])), Ok(1));
+    assert_eq!(
+        apply_edit(&mut directory, 5, &external_login_edit("anna", "1", &[])),
+        Ok(1)
+    );
     assert!(role_names(&directory, "ann").is_empty());
     assert_eq!(
         apply_edit(&mut directory, 6, &DirectoryEdit::DeleteUser("ann".into())),
@@ -87,7 +94,12 @@ fn login_keeps_user_and_replaces_mapped_roles() {
 #[test]
 fn bound_and_mapped_roles_merge_without_duplicates() {
     let mut directory = directory_with_administrator();
-    apply_edit(&mut directory, 2, &external_login_edit("ann", "1", &["dev", "shop"])).unwrap();
+    apply_edit(
+        &mut directory,
+        2,
+        &external_login_edit("ann", "1", &["dev", "shop"]),
+    )
+    .unwrap();
     let bind = |role: &str| DirectoryEdit::Bind {
         role: role.into(),
         user: "ann".into(),
@@ -103,24 +115,42 @@ fn bound_and_mapped_roles_merge_without_duplicates() {
 fn account_cannot_take_existing_user_name() {
     let mut directory = directory_with_administrator();
     let taken = Err(DirectoryError::NameTaken);
-    assert_eq!(apply_edit(&mut directory, 2, &external_login_edit("nacos", "1", &[])), taken);
+    assert_eq!(
+        apply_edit(&mut directory, 2, &external_login_edit("nacos", "1", &[])),
+        taken
+    );
     let create = DirectoryEdit::CreateUser {
         user: "Ann".into(),
         password: PasswordHash::from_stored_hash("x"),
     };
     apply_edit(&mut directory, 3, &create).unwrap();
-    assert_eq!(apply_edit(&mut directory, 4, &external_login_edit("ann", "1", &[])), taken);
+    assert_eq!(
+        apply_edit(&mut directory, 4, &external_login_edit("ann", "1", &[])),
+        taken
+    );
     apply_edit(&mut directory, 5, &external_login_edit("bob", "2", &[])).unwrap();
-    assert_eq!(apply_edit(&mut directory, 6, &external_login_edit("bob", "3", &[])), taken);
+    assert_eq!(
+        apply_edit(&mut directory, 6, &external_login_edit("bob", "3", &[])),
+        taken
+    );
 }
 
 #[test]
 fn first_and_last_administrator_need_local_password() {
     let mut directory = Directory::default();
-    let early = apply_edit(&mut directory, 1, &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE]));
+    let early = apply_edit(
+        &mut directory,
+        1,
+        &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE]),
+    );
     assert_eq!(early, Err(DirectoryError::NotInitialized));
     apply_edit(&mut directory, 2, &first_administrator_edit()).unwrap();
-    apply_edit(&mut directory, 3, &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE])).unwrap();
+    apply_edit(
+        &mut directory,
+        3,
+        &external_login_edit("ann", "1", &[ADMINISTRATOR_ROLE]),
+    )
+    .unwrap();
     let last = Err(DirectoryError::LastAdministrator);
     let link = DirectoryEdit::Link {
         user: "nacos".into(),

@@ -32,7 +32,10 @@ pub fn relocate_config_content(
 
 /// Like [`relocate_config_content`], for an MCP server specification. Returns whether it was modified.
 pub fn relocate_specification(server: &mut Object, from: Option<&NamespaceId>, to: &NamespaceId) -> bool {
-    let mut own: Vec<_> = original_namespace(server).into_iter().chain(from.cloned()).collect();
+    let mut own: Vec<_> = original_namespace(server)
+        .into_iter()
+        .chain(from.cloned())
+        .collect();
     own.retain(|namespace| namespace != to);
     if own.is_empty() || service_references(server).is_empty() {
         return false;
@@ -152,7 +155,8 @@ mod tests {
 
     #[test]
     fn repeated_copy_keeps_reference_to_other_namespace() {
-        let first = relocate_server(&server_specification("g", "stock-app"), Some("test"), "").expect("it has moved");
+        let first =
+            relocate_server(&server_specification("g", "stock-app"), Some("test"), "").expect("it has moved");
         assert_eq!(
             referenced_namespaces(relocate_server(&first, None, "prod")),
             ["prod", "prod", "shared"]

@@ -4,8 +4,8 @@ use serde_json::{Value, json};
 
 use super::{
     Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local_process_server,
-    relocate_specification, resources_data_id, server_name_from_service, set_original_namespace, set_service_ref,
-    specification_version, tools_data_id,
+    relocate_specification, resources_data_id, server_name_from_service, set_original_namespace,
+    set_service_ref, specification_version, tools_data_id,
 };
 use crate::ai::{Object, format_utc_timestamp, string_field, without_nulls};
 use crate::model::{NamespaceId, validate};
@@ -206,13 +206,15 @@ mod tests {
 
         let other =
             json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "s"}});
-        let referring = add_service_reference(&copy, Some(&json_object(&other)), &prod).expect("it is complete");
+        let referring =
+            add_service_reference(&copy, Some(&json_object(&other)), &prod).expect("it is complete");
         assert_eq!(direct_address(&referring), None);
         assert_eq!(
             backend_service_ref(&referring).map(|it| it.namespace).as_deref(),
             Some("test")
         );
-        let no_port = json_object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
+        let no_port =
+            json_object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
         assert_eq!(
             add_service_reference(&given, Some(&no_port), &test),
             Err(InvalidEndpointSpec::Address)

@@ -256,7 +256,10 @@ fn gray_versions_are_ordered_by_priority_and_limited() {
         tag: Some("t1"),
         labels: None,
     };
-    assert_eq!(grays.select_for_client(&client).map(|gray| &*gray.name), Some("beta"));
+    assert_eq!(
+        grays.select_for_client(&client).map(|gray| &*gray.name),
+        Some("beta")
+    );
 
     // A changed rule is visible to clients even if the content stays the same.
     let moved = Publish {

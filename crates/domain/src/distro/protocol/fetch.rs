@@ -178,7 +178,13 @@ impl Distro {
         }
     }
 
-    pub(super) fn on_bucket_page(&mut self, now_ms: u64, registry: &mut Registry, from: u64, bucket: BucketPage) {
+    pub(super) fn on_bucket_page(
+        &mut self,
+        now_ms: u64,
+        registry: &mut Registry,
+        from: u64,
+        bucket: BucketPage,
+    ) {
         let (origin, number, through) = (bucket.origin, bucket.bucket, bucket.through);
         let Some(peer) = self.peers.get_mut(&from) else {
             return;

@@ -166,7 +166,8 @@ fn only_full_cluster_restart_waits_for_clients() {
     for id in 1..=3 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro
+                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     nodes.advance_time(1_000);
@@ -182,7 +183,8 @@ fn only_full_cluster_restart_waits_for_clients() {
     nodes.stop_node(2);
     nodes.start_node(2, 3);
     nodes.with_node(2, |node, now_ms| {
-        node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+        node.distro
+            .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
     });
     nodes.advance_time(1_000);
     assert!(!awaits(&mut nodes, 2), "the others have told it");
@@ -285,7 +287,8 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
     for id in 1..=2 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro
+                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
@@ -311,7 +314,9 @@ fn timestamps_exceed_intermediate_timestamps_of_other_nodes() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     let stamp = |nodes: &mut DistroTestCluster, id| {
         nodes.with_node(id, |node, _| {
-            node.registry.service_timestamps(&service()).map(|(_, stamp)| stamp)
+            node.registry
+                .service_timestamps(&service())
+                .map(|(_, stamp)| stamp)
         })
     };
     // The logical time of node 1 is ahead, and the others do not know that yet.
@@ -408,7 +413,8 @@ fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
     let start = |nodes: &mut DistroTestCluster, id| {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro
+                .set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     };
     start(&mut nodes, 1);

@@ -154,7 +154,10 @@ impl DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let nodes = (1..=NODES).map(|id| {
             let skew_ms = random.random_range(0..20_000);
-            (id, new_simulated_node(id, 1, 0, skew_ms, PersistedClockState::default()))
+            (
+                id,
+                new_simulated_node(id, 1, 0, skew_ms, PersistedClockState::default()),
+            )
         });
         DistroSimulation {
             seed,
@@ -450,7 +453,8 @@ impl DistroSimulation {
             *old = new_simulated_node(id, old.boot + 1, now, old.skew_ms, mark);
             old.last_known = (held && self.persists_records).then_some(disk);
             if held {
-                old.distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+                old.distro
+                    .set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
             }
         }
     }

@@ -211,7 +211,8 @@ impl DnsIndex {
 
 impl DnsNameFormat {
     /// All forms, in order of precedence.
-    pub(super) const ALL: [DnsNameFormat; 3] = [DnsNameFormat::Full, DnsNameFormat::Group, DnsNameFormat::Service];
+    pub(super) const ALL: [DnsNameFormat; 3] =
+        [DnsNameFormat::Full, DnsNameFormat::Group, DnsNameFormat::Service];
 
     /// Returns the suffix of the full name that this form omits.
     fn omitted_suffix(self) -> &'static str {

@@ -21,7 +21,8 @@ impl Registry {
         endpoint: &Endpoint,
         owner: &Owner,
     ) -> Option<&Record> {
-        self.instance_entry(service, endpoint)?.record(self.local_origin, owner)
+        self.instance_entry(service, endpoint)?
+            .record(self.local_origin, owner)
     }
 
     /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing

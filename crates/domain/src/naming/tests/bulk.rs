@@ -35,7 +35,10 @@ fn peer_recovering_while_its_records_are_dropped_is_resynced() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 3_000);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.drop_records_of_origin(2, LOCAL_ORIGIN), ReplicaRemovalProgress::More);
+    assert_eq!(
+        b.drop_records_of_origin(2, LOCAL_ORIGIN),
+        ReplicaRemovalProgress::More
+    );
     // The changes are sent as to a peer that has no instance records yet.
     assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
@@ -61,7 +64,10 @@ fn tombstone_hiding_record_survives_bulk_drop() {
         dropped = b.drop_records_of_origin(4, LOCAL_ORIGIN);
     }
     assert_eq!(dropped, ReplicaRemovalProgress::TombstonesRemain);
-    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
+    assert_eq!(
+        b.replicated_origins().collect::<Vec<_>>(),
+        [(LOCAL_ORIGIN, known, 1)]
+    );
     assert_eq!(visible_instances(&b, "covered"), []);
 }
 

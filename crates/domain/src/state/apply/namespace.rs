@@ -32,9 +32,13 @@ impl State {
         match namespaces.get(id) {
             Some(row) => {
                 let row = row_codec::encode_namespace(row);
-                pending.batch.put(row_codec::NAMESPACES, id.as_str().as_bytes(), row);
+                pending
+                    .batch
+                    .put(row_codec::NAMESPACES, id.as_str().as_bytes(), row);
             }
-            None => pending.batch.delete(row_codec::NAMESPACES, id.as_str().as_bytes()),
+            None => pending
+                .batch
+                .delete(row_codec::NAMESPACES, id.as_str().as_bytes()),
         }
         let id = id.clone();
         pending.done.events.push(Event::NamespaceChanged { id, index });

@@ -142,7 +142,9 @@ impl State {
                 expected,
             } => self.put_switch(pending, name, value, expected, index),
             NamingCommand::ServiceCreate { service, settings } => {
-                if self.has_instances(pending, &service)? || self.read_service_settings(pending, &service)?.is_some() {
+                if self.has_instances(pending, &service)?
+                    || self.read_service_settings(pending, &service)?.is_some()
+                {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
                 write_service(pending, service, settings, index)?;
@@ -237,7 +239,9 @@ impl State {
         endpoint: Endpoint,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let there = self.read_persistent_instance(pending, &service, &endpoint)?.is_some();
+        let there = self
+            .read_persistent_instance(pending, &service, &endpoint)?
+            .is_some();
         if there {
             write_instance(pending, service, endpoint, None, index)?;
         }

@@ -43,9 +43,8 @@ impl Rules {
             Command::Resource(put) => self.required_approvals_for_resource(&put.key) > 0,
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
-                Edit::SetRules(wanted) => {
-                    !self.are_new_rules_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
-                }
+                Edit::SetRules(wanted) => !self
+                    .are_new_rules_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules),
                 _ => false,
             },
             _ => false,
@@ -402,7 +401,9 @@ impl State {
                 let put = Command::Resource(Box::new(put));
                 self.execute_and_audit(pending, put, Some(author), Approval::NotRequired, index)?
             }
-            None => self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?,
+            None => {
+                self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?
+            }
         };
         if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
             return Ok(Some(outcome));

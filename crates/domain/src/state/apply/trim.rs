@@ -68,7 +68,11 @@ impl State {
         // A day without history rows also counts towards the per-command work limit.
         let (mut rows, mut steps, mut more) = (0, 0, false);
         let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
-        for day_row in self.tables.view().scan_range(row_codec::HISTORY_DAYS, &from..&end) {
+        for day_row in self
+            .tables
+            .view()
+            .scan_range(row_codec::HISTORY_DAYS, &from..&end)
+        {
             let (day_key, _) = day_row?;
             let (_, key) = row_codec::read_history_day_key(&day_key)?;
             self.trim_from.0 = day_key.to_vec();
@@ -86,9 +90,11 @@ impl State {
                 if let Some(retained) = retained.filter(|retained| oldest.id >= retained.id) {
                     // A later trim finds this config again when the retained row has expired.
                     let day = retained.day.max(end_day);
-                    pending
-                        .batch
-                        .put(row_codec::HISTORY_DAYS, &row_codec::history_day_key(day, &key), []);
+                    pending.batch.put(
+                        row_codec::HISTORY_DAYS,
+                        &row_codec::history_day_key(day, &key),
+                        [],
+                    );
                     break;
                 }
                 pending
@@ -120,7 +126,9 @@ impl State {
         let mut rows = 0;
         let head = self.audit.row_range();
         for number in head.oldest..head.next {
-            let row = self.tables.get(row_codec::audit::AUDIT, &row_codec::audit::key(number))?;
+            let row = self
+                .tables
+                .get(row_codec::audit::AUDIT, &row_codec::audit::key(number))?;
             let record = row.map(row_codec::audit::read_record).transpose()?;
             if record.is_some_and(|record| record.at_ms >= before_ms) {
                 break;
@@ -134,7 +142,11 @@ impl State {
         Ok(Outcome::HistoryTrimmed { rows, more: false })
     }
 
-    fn history_row_id_and_day(&self, key: &ConfigKey, sequence: u64) -> Result<HistoryRetentionBoundary, ApplyError> {
+    fn history_row_id_and_day(
+        &self,
+        key: &ConfigKey,
+        sequence: u64,
+    ) -> Result<HistoryRetentionBoundary, ApplyError> {
         let row = self
             .tables
             .get(row_codec::HISTORY, &row_codec::history_key(key, sequence))?;

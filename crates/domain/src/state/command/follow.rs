@@ -11,8 +11,8 @@ use super::naming::{
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
-    LastSyncedMd5Pair, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
-    SyncTask,
+    LastSyncedMd5Pair, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase,
+    SyncRecord, SyncTask,
 };
 use crate::model::{Endpoint, Md5, ServiceKey};
 
@@ -50,14 +50,18 @@ fn convert_batch<W, T>(
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many items in a registry sync command"));
+        return Err(CommandError::Malformed(
+            "too many items in a registry sync command",
+        ));
     }
     list.into_iter().map(one).collect()
 }
 
 fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > SYNC_STRING_BYTES_MAX {
-        return Err(CommandError::Malformed("a string in a registry sync command is too long"));
+        return Err(CommandError::Malformed(
+            "a string in a registry sync command is too long",
+        ));
     }
     Ok(text.into())
 }
@@ -206,9 +210,9 @@ fn mirrored_instance_to_wire(
 fn mirrored_instance_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
-    let place = copy
-        .place
-        .ok_or(CommandError::Malformed("the key of a mirrored instance is missing"))?;
+    let place = copy.place.ok_or(CommandError::Malformed(
+        "the key of a mirrored instance is missing",
+    ))?;
     let (service, endpoint) = instance_key_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))

@@ -229,7 +229,9 @@ fn convert_batch<W, T>(
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many services or instances in one command"));
+        return Err(CommandError::Malformed(
+            "too many services or instances in one command",
+        ));
     }
     list.into_iter().map(one).collect()
 }

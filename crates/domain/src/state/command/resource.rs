@@ -28,7 +28,9 @@ pub(in crate::state) fn to_wire(put: &AiResourceWrite) -> wire::ResourcePut {
 
 pub(in crate::state) fn from_wire(put: wire::ResourcePut) -> Result<AiResourceWrite, CommandError> {
     if put.contents.len() > VERSIONS_MAX {
-        return Err(CommandError::Malformed("too many version contents in a prompt or skill update"));
+        return Err(CommandError::Malformed(
+            "too many version contents in a prompt or skill update",
+        ));
     }
     let contents = put.contents.into_iter();
     let contents = contents.map(|one| Ok((name_from_wire(one.version)?, one.content)));

@@ -56,7 +56,12 @@ impl Reader {
             let keys = (row_codec::audit::key(start), row_codec::audit::key(end));
             let scanned = tables.scan_range(row_codec::audit::AUDIT, &keys.0..&keys.1);
             for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
-                if found(row_codec::audit::read_key(&key)?, row_codec::audit::read_record(row)?).is_break() {
+                if found(
+                    row_codec::audit::read_key(&key)?,
+                    row_codec::audit::read_record(row)?,
+                )
+                .is_break()
+                {
                     return self.check_not_reloading(());
                 }
             }
@@ -81,7 +86,10 @@ impl Reader {
 
 fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {
     let row = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
-    Ok(row.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default())
+    Ok(row
+        .map(row_codec::audit::read_row_range)
+        .transpose()?
+        .unwrap_or_default())
 }
 
 /// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.

@@ -156,7 +156,9 @@ impl Reader {
         let live = self.current_version(one);
         let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
         Ok(!one.base_version_matches(live.as_ref())
-            && !self.earlier_scheduled_changes(proposal, one, timed).any(is_awaited))
+            && !self
+                .earlier_scheduled_changes(proposal, one, timed)
+                .any(is_awaited))
     }
 
     /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest

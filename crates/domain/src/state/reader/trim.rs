@@ -24,7 +24,11 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn oldest_history_day_end_ms(&self) -> Result<Option<i64>, ReadError> {
-        let oldest = self.tables()?.scan(row_codec::HISTORY_DAYS, &[]).next().transpose()?;
+        let oldest = self
+            .tables()?
+            .scan(row_codec::HISTORY_DAYS, &[])
+            .next()
+            .transpose()?;
         let day = oldest
             .map(|(day_key, _)| row_codec::read_history_day_key(&day_key))
             .transpose()?;
@@ -36,7 +40,10 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn first_unexpired_history_row(&self, before_ms: i64) -> Result<Option<HistoryRetentionBoundary>, ReadError> {
+    pub fn first_unexpired_history_row(
+        &self,
+        before_ms: i64,
+    ) -> Result<Option<HistoryRetentionBoundary>, ReadError> {
         let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
         let mut first: Option<HistoryRetentionBoundary> = None;
         for day_row in tables.scan_range(
@@ -73,7 +80,10 @@ impl Reader {
             (*rows, *bytes) = (*rows + 1, *bytes + size);
         }
         let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
-        for table in (1..=u8::MAX).map(Table).filter(|table| *table != row_codec::HISTORY) {
+        for table in (1..=u8::MAX)
+            .map(Table)
+            .filter(|table| *table != row_codec::HISTORY)
+        {
             for row in tables.scan(table, &[]) {
                 all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
             }

@@ -9,7 +9,7 @@ use storage::Table;
 
 use super::{RowError, row_error};
 use crate::access::{
-    Actions, ApiToken, DirectoryChange, ExternalUser, RetiredSecret, PasswordHash, TokenHash, TokenSecrets,
+    Actions, ApiToken, DirectoryChange, ExternalUser, PasswordHash, RetiredSecret, TokenHash, TokenSecrets,
     User,
 };
 use crate::state::command::{account_from_wire, account_to_wire};

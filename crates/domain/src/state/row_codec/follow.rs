@@ -11,7 +11,7 @@ use crate::follow::{SyncKey, SyncPhase, SyncProgressJson, SyncRecord, SyncTask};
 use crate::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
 use crate::state::command::{sync_record_from_wire, sync_record_to_wire, task_from_wire, task_to_wire};
 
-pub(in crate::state) use crate::kinds::tables::{SYNC_RECORDS, SYNC_TASK, MIRRORED_INSTANCES};
+pub(in crate::state) use crate::kinds::tables::{MIRRORED_INSTANCES, SYNC_RECORDS, SYNC_TASK};
 
 /// The tables that store the state of a sync with a remote registry.
 pub(in crate::state) const TABLES: [Table; 3] = [SYNC_TASK, SYNC_RECORDS, MIRRORED_INSTANCES];

@@ -221,7 +221,8 @@ fn operation_below_watermark_is_skipped_with_unknown_outcome() {
 #[test]
 fn member_removal_closes_session_permanently() {
     let (mut node, mut log) = Node::with_session();
-    let configure = |log: &mut Log, ids: &[u64]| log.append_entry(EntryKind::Configuration, members(ids).encode());
+    let configure =
+        |log: &mut Log, ids: &[u64]| log.append_entry(EntryKind::Configuration, members(ids).encode());
     let entries = [
         configure(&mut log, &[1, 2]),
         operation_entry(&mut log, 2, 1, 1, Command::OpenSession),

@@ -72,7 +72,12 @@ fn cached_history_ranges_match_tables() {
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);
         let mut heads: HashMap<_, _> = of_table(row_codec::HISTORY_RANGES)
-            .map(|((_, key), row)| (key, row_codec::read_history_row_range(row.clone()).expect("a head")))
+            .map(|((_, key), row)| {
+                (
+                    key,
+                    row_codec::read_history_row_range(row.clone()).expect("a head"),
+                )
+            })
             .collect();
         for ((_, key), _) in of_table(row_codec::CONFIGS) {
             let key_of_config = ConfigKey::from_bytes(key).expect("a key");

@@ -134,11 +134,12 @@ fn snapshot_preserves_digest() {
         .install_snapshot(&snapshots, &meta)
         .map(drop)
         .expect("installs");
+    assert_eq!(other.reader().newest_digest(), node.reader().newest_digest());
     assert_eq!(
-        other.reader().newest_digest(),
-        node.reader().newest_digest()
+        other.reader().digest_at_index(Index(5)),
+        None,
+        "of another history"
     );
-    assert_eq!(other.reader().digest_at_index(Index(5)), None, "of another history");
 }
 
 /// Nodes of different versions compare digests with the same `DIGEST_VERSION`. If this test fails because the hashed fields

@@ -74,7 +74,10 @@ fn retention_keeps_later_row_with_old_timestamp() {
     let trim = Command::TrimHistory {
         before_ms,
         rows_max: 100,
-        retained: node.reader().first_unexpired_history_row(before_ms).expect("reads"),
+        retained: node
+            .reader()
+            .first_unexpired_history_row(before_ms)
+            .expect("reads"),
     };
     assert_eq!(
         run_command(&mut node, &mut log, trim),

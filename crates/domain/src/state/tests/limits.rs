@@ -63,7 +63,10 @@ fn level_1_limits_are_unchanged() {
 fn commands_succeed_at_limit_and_are_rejected_beyond() {
     let (mut node, mut log) = Node::with_session();
     for (number, (command, expected)) in boundary_cases().into_iter().enumerate() {
-        let done = node.state_mut().apply(&[log.append_command(command)]).expect("applies");
+        let done = node
+            .state_mut()
+            .apply(&[log.append_command(command)])
+            .expect("applies");
         let outcome = done.applied[0].outcome;
         let is_stored = matches!(outcome, Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_));
         match expected {

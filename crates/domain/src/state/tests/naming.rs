@@ -10,7 +10,7 @@ use super::{run_command, workload};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Filter, Instance, InstanceOverride, Metadata, MetadataPatch, Origin, OverridePatch,
-    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, TimestampClock, StoredInstance, View,
+    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, StoredInstance, TimestampClock, View,
 };
 use crate::state::reader::OverrideInfo;
 use crate::state::{

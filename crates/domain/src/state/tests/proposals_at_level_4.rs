@@ -3,8 +3,8 @@
 use bytes::Bytes;
 
 use super::proposals::{
-    approval_counts, current_content, node_with_approval_rule, node_with_rule_at_level, open_proposal, publish, rules,
-    run_access_edit, run_as_author, run_proposal_edit, user_author,
+    approval_counts, current_content, node_with_approval_rule, node_with_rule_at_level, open_proposal,
+    publish, rules, run_access_edit, run_as_author, run_proposal_edit, user_author,
 };
 use super::run_command;
 use super::support::{Log, Node, authorship, key};

@@ -196,7 +196,9 @@ pub(super) struct Sessions {
 pub(super) fn random_entries(log: &mut Log, seed: u64, count: usize) -> Vec<Entry> {
     let mut workload = Workload::new(seed);
     let mut sessions = Sessions::default();
-    (0..count).map(|_| workload.random_log_entry(log, &mut sessions)).collect()
+    (0..count)
+        .map(|_| workload.random_log_entry(log, &mut sessions))
+        .collect()
 }
 
 /// Applies random commands from the test log's session in one batch.

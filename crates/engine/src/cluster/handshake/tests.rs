@@ -293,7 +293,10 @@ fn frames_decode_across_chunk_boundaries_and_garbage_is_rejected() {
     for frame in frames {
         let bytes = frame.to_bytes();
         for cut in 0..bytes.len() {
-            assert_eq!(Frame::take_from_buffer(&mut BytesMut::from(&bytes[..cut])), Ok(None));
+            assert_eq!(
+                Frame::take_from_buffer(&mut BytesMut::from(&bytes[..cut])),
+                Ok(None)
+            );
         }
         let mut buffer = BytesMut::from(&bytes[..]);
         buffer.extend_from_slice(b"rest");

@@ -134,7 +134,10 @@ mod tests {
         assert_eq!(queue.take_batch(&mut taken, 1), 500, "one alone may be larger");
         queue.close();
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected));
-        assert_eq!((queue.take_batch(&mut taken, 1_000), queue.queued_bytes()), (0, 0));
+        assert_eq!(
+            (queue.take_batch(&mut taken, 1_000), queue.queued_bytes()),
+            (0, 0)
+        );
         queue.release_capacity(500);
         assert_eq!(queue.queued_bytes(), 0);
     }

@@ -400,7 +400,10 @@ impl LinkManager {
                 self.counts
                     .closed_after_suspension
                     .fetch_add(1, Ordering::Relaxed);
-                debug!(?link, "closed peer link because this process was paused for too long");
+                debug!(
+                    ?link,
+                    "closed peer link because this process was paused for too long"
+                );
             }
             LinkEndReason::Malformed(reason) => {
                 self.counts.malformed.fetch_add(1, Ordering::Relaxed);

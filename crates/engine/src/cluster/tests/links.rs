@@ -19,7 +19,11 @@ use LinkKind::{Distro, Forward};
 
 #[tokio::test]
 async fn each_member_pair_has_one_link_per_kind() {
-    let nodes = [LinkTestNode::start(1), LinkTestNode::start(2), LinkTestNode::start(3)];
+    let nodes = [
+        LinkTestNode::start(1),
+        LinkTestNode::start(2),
+        LinkTestNode::start(3),
+    ];
     let members = nodes.each_ref().map(|linked| linked.node.as_member());
     nodes
         .iter()

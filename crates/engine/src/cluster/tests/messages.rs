@@ -90,7 +90,9 @@ async fn snapshot_reaches_member_after_outage() {
         id: NodeId(2),
         incarnation: test_identity(2).incarnation,
     };
-    first.transport.set_members(&membership(&[first.as_member(), away]));
+    first
+        .transport
+        .set_members(&membership(&[first.as_member(), away]));
     let is_dropped = || {
         let peers = first.transport.peers();
         let bulk = peers[0]
@@ -256,7 +258,10 @@ async fn caller_outside_known_membership_gets_responses() {
     leader.transport.send(learner.id, leader.heartbeat(1));
     learner.receive_messages(leader.id, 1).await;
     learner.transport.send(leader.id, learner.heartbeat(2));
-    assert_eq!(leader.receive_messages(learner.id, 1).await, [learner.heartbeat(2)]);
+    assert_eq!(
+        leader.receive_messages(learner.id, 1).await,
+        [learner.heartbeat(2)]
+    );
     assert!(learner.transport.peers()[0].is_non_member);
     learner
         .transport
@@ -295,7 +300,10 @@ async fn lagging_member_responds_to_newer_incarnation() {
     leader.transport.send(lagging.id, leader.heartbeat(1));
     lagging.receive_messages(leader.id, 1).await;
     lagging.transport.send(leader.id, lagging.heartbeat(2));
-    assert_eq!(leader.receive_messages(lagging.id, 1).await, [lagging.heartbeat(2)]);
+    assert_eq!(
+        leader.receive_messages(lagging.id, 1).await,
+        [lagging.heartbeat(2)]
+    );
 }
 
 #[tokio::test]
@@ -327,7 +335,12 @@ async fn calls_are_authorized_by_caller_kind() {
     let cases = [
         (CallerKind::Joiner, joiner.clone(), join.clone(), true),
         (CallerKind::Joiner, joiner, Call::Transfer(None), false),
-        (CallerKind::Operator, Identity::for_cli_command(), Call::Status, true),
+        (
+            CallerKind::Operator,
+            Identity::for_cli_command(),
+            Call::Status,
+            true,
+        ),
         (CallerKind::Operator, Identity::for_cli_command(), join, false),
         (CallerKind::Member, test_identity(2), Call::Transfer(None), true),
     ];

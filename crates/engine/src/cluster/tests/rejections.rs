@@ -59,7 +59,8 @@ async fn server_without_token_accepts_only_local_callers() {
     }
     // Without a token, this node does not connect to another machine either, because it could not authenticate the
     // peer.
-    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(treat_every_address_as_remote);
+    let credentials =
+        operator_credentials(ClusterToken::unset()).with_local_address_check(treat_every_address_as_remote);
     let address = near.address.to_string();
     let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
         .await

@@ -2,9 +2,9 @@
 
 use bytes::Bytes;
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, Entry, Heartbeat, HeartbeatReply,
-    Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId, ReadIndexReply,
-    Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, DataLossRepaired, Term, VoteReply, VoteRequest,
+    AcknowledgedEntry, Append, AppendReply, Body, Boot, Checksum, DataLossRepaired, Entry, Heartbeat,
+    HeartbeatReply, Incarnation, Index, Message, NodeId, Proposal, ProposalId, ProposalOutcome, ReadId,
+    ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, Term, VoteReply, VoteRequest,
 };
 use storage::codec;
 

@@ -1,10 +1,10 @@
 //! Round trips of random messages, and malformed bytes. Failed assertions print the seed.
 
 use raft::{
-    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Configuration, DiskSpaceLevel, EntryId,
-    EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId,
+    AcknowledgedEntry, Append, AppendReply, Boot, Checksum, Configuration, DataLossRepaired, DiskSpaceLevel,
+    EntryId, EntryKind, Heartbeat, HeartbeatReply, Incarnation, Index, Member, NodeId, Proposal, ProposalId,
     ProposalOutcome, ReadId, ReadIndexReply, Refusal, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply,
-    DataLossRepaired, Term, VoteReply, VoteRequest,
+    Term, VoteReply, VoteRequest,
 };
 use rand::rngs::StdRng;
 use rand::{Rng, RngExt, SeedableRng};
@@ -85,7 +85,10 @@ fn oversized_frame_is_rejected_by_both_sides() {
 
     let length = (FRAME_BYTES_MAX as u32 + 1).to_be_bytes();
     let result = MessageFrameDecoder::default().feed(&length, |_| Ok(()));
-    assert_eq!(result, Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB")));
+    assert_eq!(
+        result,
+        Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB"))
+    );
 }
 
 #[test]

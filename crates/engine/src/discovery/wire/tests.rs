@@ -155,7 +155,11 @@ impl MessageGenerator {
                 times: self.logical_times(),
             },
             5 => Message::RequestDigests,
-            7 => Message::Stamps((0..3).map(|_| (self.service(), Timestamp(self.random_number()))).collect()),
+            7 => Message::Stamps(
+                (0..3)
+                    .map(|_| (self.service(), Timestamp(self.random_number())))
+                    .collect(),
+            ),
             6 => Message::RequestBuckets {
                 origin: self.origin(),
                 buckets: vec![self.0.random_range(0..BUCKET_COUNT), 0],

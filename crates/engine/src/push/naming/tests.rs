@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::dirty_set::{ItemSelection, DirtyItems};
+use super::super::dirty_set::{DirtyItems, ItemSelection};
 use super::*;
 use domain::model::NamespaceId;
 use domain::naming::Timestamp;
@@ -76,7 +76,10 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
         "what nobody subscribes to is not kept"
     );
     tokio::time::sleep(MS).await;
-    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["x".to_owned()], vec![]));
+    assert_eq!(
+        (take_pending_services(&a), take_pending_services(&b)),
+        (vec!["x".to_owned()], vec![])
+    );
     push.on_events(vec![service_changed_event("y")]);
     tokio::time::sleep(MS).await;
     assert_eq!(
@@ -135,7 +138,10 @@ async fn remote_deregistration_triggers_liveness_check() {
         RegistryEvent::HiddenByTombstone("a".into()),
         RegistryEvent::HiddenByTombstone("gone".into()),
     ]);
-    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["proof".to_owned()], vec![]));
+    assert_eq!(
+        (take_pending_services(&a), take_pending_services(&b)),
+        (vec!["proof".to_owned()], vec![])
+    );
 }
 
 #[test]

@@ -281,7 +281,10 @@ fn read_login_method(sources: &mut Sources, texts: &RawLdapSettings, user_base: 
             None
         }
         (None, Some(_)) => {
-            sources.report_error(BIND_DN, "the LDAP bind DN is required when a bind password is set");
+            sources.report_error(
+                BIND_DN,
+                "the LDAP bind DN is required when a bind password is set",
+            );
             None
         }
     }
@@ -295,7 +298,10 @@ fn read_group_filter(sources: &mut Sources, texts: &RawLdapSettings) -> Option<S
         parse_filter_with_placeholder,
     );
     if texts.group_base.is_none() {
-        sources.report_error(GROUP_BASE_DN, "the base DN for groups is required when RNACOS_LDAP_GROUP_FILTER is set");
+        sources.report_error(
+            GROUP_BASE_DN,
+            "the base DN for groups is required when RNACOS_LDAP_GROUP_FILTER is set",
+        );
     }
     filter
 }

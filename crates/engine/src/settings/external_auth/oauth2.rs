@@ -64,7 +64,10 @@ impl RawOauth2Settings {
     ) -> Option<String> {
         let server = self.server.as_deref().map(|server| server.trim_end_matches('/'));
         let Some(text) = given.cloned().or_else(|| Some(format!("{}{path}", server?))) else {
-            sources.report_error(name, &format!("this endpoint URL is required when {SERVER_URL} is not set"));
+            sources.report_error(
+                name,
+                &format!("this endpoint URL is required when {SERVER_URL} is not set"),
+            );
             return None;
         };
         let name = if given.is_some() { name } else { SERVER_URL };

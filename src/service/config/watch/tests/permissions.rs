@@ -52,7 +52,10 @@ async fn revoked_permission_stops_only_affected_notifications() {
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
         let has = [("a", "1"), ("secret", "1")];
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         assert_eq!(
             recheck_counts(recheck_permissions(&*node, &watch, &mut |key| is_readable(key))),
             (1, 0, 1)

@@ -41,7 +41,10 @@ async fn notification_is_not_resent_after_refresh() {
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     let has = [("a", "1"), ("b", "1"), ("c", "1")];
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &has).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &has).await,
+            ok_with_data_ids(&[])
+        );
         for name in ["a", "b", "c"] {
             node.publish(name, "2");
         }
@@ -76,7 +79,10 @@ async fn resending_recovers_dropped_concurrent_notifications() {
     let node = ScriptedNode::new(&pairs);
     let (watch, client) = (open_test_watch(&node, "ip"), FakeClient::default());
     run_with_pusher(&node, &watch, &client, async {
-        assert_eq!(send_listen_request(&node, &watch, &pairs).await, ok_with_data_ids(&[]));
+        assert_eq!(
+            send_listen_request(&node, &watch, &pairs).await,
+            ok_with_data_ids(&[])
+        );
         for name in &all {
             node.publish(name, "2");
         }
