@@ -60,7 +60,7 @@ test('settings are told in words, and never as they are stored', () => {
   expect(of('syntaxRule', 'syntax:prod=...')).toEqual(['prod', 'Syntax check changed']);
   expect(of('syntaxRule', 'syntax:prod=')).toEqual(['prod', 'Syntax check changed', 'reset to default']);
   expect(of('quota', 'quota:group:a:b={"quota":7}')).toEqual(['a:b', 'Quota changed', 'at most 7 configs']);
-  expect(of('switch', 'pushEnabled=false')).toEqual(['pushEnabled', 'Switch changed', 'set to false']);
+  expect(of('switch', 'pushEnabled=false')).toEqual(['pushEnabled', 'Server switch changed', 'set to false']);
 });
 
 test('proposals lead to their page, whatever they change', () => {

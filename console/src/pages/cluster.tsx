@@ -59,7 +59,7 @@ export function Cluster() {
         {found => (
           <div className="scroll">
             <table>
-              <Columns names={[t('Node'), t('Status'), [t('Lag (entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
+              <Columns names={[t('Node'), t('Status'), [t('Lag (log entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
               <tbody>
                 {found.map(one => (
                   <tr key={one.id}>

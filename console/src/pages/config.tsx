@@ -103,7 +103,7 @@ function Delete({ name, published: { config, grayVersions, rights }, onClose }: 
 
 function Details({ config }: { config: Config | null }) {
   const { t } = useTranslation();
-  if (!config) return <Empty title={t('Nothing is published under this name')} />;
+  if (!config) return <Empty title={t('This config is not published')} />;
   const facts: [string, React.ReactNode][] = [
     [t('Type'), config.type],
     [t('Application'), config.appName || '–'],

@@ -82,7 +82,7 @@ export function Webhooks() {
                           {t('Retry now')}
                         </button>{' '}
                         <button type="button" className="button" onClick={() => void attempt(() => change(post(`${HOOKS}/resume`, { number: hook.number, skip: true })))}>
-                          {t('Skip backlog')}
+                          {t('Skip pending events')}
                         </button>
                       </>
                     )}

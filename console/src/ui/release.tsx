@@ -156,7 +156,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
           </label>
         )}
         {!onNext && (
-          <Field name={t('Change description')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
+          <Field name={t('Reason for change')} help={way === 'propose' ? t('Shown to reviewers.') : t('Shown in the history.')}>
             <input maxLength={512} ref={focusIfFirst} value={typed.why} onChange={event => setGiven({ ...given, why: event.target.value })} />
           </Field>
         )}

@@ -343,6 +343,7 @@ releasing('an MCP server is published from its URL', async () => {
   await button(page, 'Continue').click();
   await release(page, 'Publish 1.0.0', { isOwn: true });
   await page.getByText('https://127.0.0.1:8443/api/mcp').waitFor();
+  await page.getByText('Streamable HTTP', { exact: true }).waitFor();
   const { version, protocol } = await at.server.ask('GET', '/v3/client/ai/mcp', { mcpName: 'tickets' });
   assert.deepEqual([version, protocol], ['1.0.0', 'mcp-streamable']);
   assert.deepEqual(wrong, []);
@@ -413,7 +414,7 @@ test('a reader of one namespace sees its entries and no button that changes them
   await button(page, 'Propose a change').click();
   await typeAtEnd(page, 'answer', ', sorry');
   await button(page, 'Review and propose…').click();
-  await page.getByRole('dialog').getByLabel('Change description').fill('More polite');
+  await page.getByRole('dialog').getByLabel('Reason for change').fill('More polite');
   await page.getByRole('dialog').getByRole('button', { name: /^Propose/ }).click();
   await page.getByRole('heading', { name: 'More polite', level: 1 }).waitFor();
   await sees(page.getByRole('main'), 'No, sorry');

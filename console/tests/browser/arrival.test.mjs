@@ -51,7 +51,7 @@ releasing('a new text goes to one client, then to everybody', async () => {
   await page.getByRole('textbox', { name: 'Content of shop.yaml' }).click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type('0');
-  await page.getByLabel('Change description').fill('SHOP-7');
+  await page.getByLabel('Reason for change').fill('SHOP-7');
   await page.getByText('Publishes to 127.0.0.11 only (1 of 3 clients).').waitFor();
   if (!(await releaseAtOnce(page, 'Start gray release (1 client)'))) await page.getByRole('link', { name: 'Listeners' }).click();
   await page.getByRole('heading', { name: 'Gray release running on 127.0.0.11' }).waitFor();

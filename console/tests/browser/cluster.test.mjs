@@ -130,7 +130,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
   await page.getByLabel('Content of own.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and after');
-  await page.getByLabel('Change description').fill('the node was away');
+  await page.getByLabel('Reason for change').fill('the node was away');
   await other.page.getByRole('button', { name: 'New namespace' }).click();
   const dialog = other.page.getByRole('dialog');
   await dialog.getByLabel('Name', { exact: true }).fill('Typed before');
@@ -146,7 +146,7 @@ test('the node of the page dies and comes back: the page tells it, keeps what wa
 
   await at.server.start();
   await page.getByText(silent).waitFor({ state: 'detached', timeout: 30_000 });
-  assert.equal(await page.getByLabel('Change description').inputValue(), 'the node was away');
+  assert.equal(await page.getByLabel('Reason for change').inputValue(), 'the node was away');
   await publish(page);
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('own.txt'), 'before and after');

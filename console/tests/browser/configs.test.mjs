@@ -15,7 +15,7 @@ releasing('a config is written, published, found by its content, changed, rolled
   const editor = page.getByLabel('Content of shop.yaml');
   await page.locator('.cm-content:focus').waitFor();
   await page.keyboard.type('# orders\nurl: jdbc:mysql://10.2.0.9/shop\nsize: 20');
-  await page.getByLabel('Change description').fill('first try');
+  await page.getByLabel('Reason for change').fill('first try');
   await isAccessible(page);
   await published(page);
   await shoot(page, 'config');
@@ -57,7 +57,7 @@ releasing('a config is written, published, found by its content, changed, rolled
 releasing('description, tags and type are published, and shown in the details', async () => {
   await at.server.publish('about.txt', '{"a":1}', { type: 'text', appName: 'shop' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/about.txt');
-  await page.getByLabel('Description', { exact: true }).fill('Limits of the shop');
+  await page.getByLabel('Config description').fill('Limits of the shop');
   await page.getByLabel('Tags').fill('red,green');
   await page.getByLabel('Type').selectOption('json');
   await page.getByRole('button', { name: 'Format' }).click();
@@ -120,7 +120,7 @@ releasing('some clients get another text', async () => {
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/both.yaml');
   await page.getByRole('button', { name: 'New gray release' }).click();
   await page.getByLabel('Select clients by').selectOption('tag');
-  await page.getByLabel('Match').fill('canary');
+  await page.getByLabel('Gray rule').fill('canary');
   await page.getByText('Matches 0 of 0 current listeners.').waitFor();
   await release(page, 'Start gray release');
   await page.getByRole('radio', { name: 'Tag canary' }).check();
@@ -178,7 +178,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   await choice('OVERWRITE');
   await dialog.getByText('To be written: 2').waitFor();
   await dialog.getByRole('listitem').filter({ hasText: 'many-a' }).getByRole('button', { name: 'Show diff' }).click();
-  await dialog.getByLabel('Published now').getByText('new').waitFor();
+  await dialog.getByLabel('Current version').getByText('new').waitFor();
   await dialog.getByLabel('After').getByText('old').waitFor();
   await dialog.getByText('only here → (none)').waitFor();
   await shoot(page, 'import-difference');
@@ -208,7 +208,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   assert.deepEqual(await texts('copies'), ['many-a: new', 'many-b: old']);
   await copy('OVERWRITE');
   await dialog.getByRole('button', { name: 'Continue' }).click();
-  await dialog.getByLabel('Published now').getByText('new').waitFor();
+  await dialog.getByLabel('Current version').getByText('new').waitFor();
   await release(page, 'Publish to copies');
   assert.deepEqual(await texts('copies'), ['many-a: old', 'many-b: old']);
 
@@ -269,7 +269,7 @@ releasing('a second variant for addresses adds to the first, which is then given
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/gray.txt');
   const add = async (address, button) => {
     await page.getByRole('button', { name: 'New gray release' }).click();
-    await page.getByLabel('Match').fill(address);
+    await page.getByLabel('Gray rule').fill(address);
     await release(page, button, { isOwn: true });
   };
   await add('10.0.0.1', 'Start gray release');
@@ -305,7 +305,7 @@ test('lists leave out the configs of AI entries until they are asked for, and a 
   await page.getByRole('link', { name: 'db.yaml' }).click();
   const editor = page.getByLabel('Content of db.yaml');
   await editor.getByText('••••••••').waitFor();
-  await page.getByLabel('Description', { exact: true }).fill('The database');
+  await page.getByLabel('Config description').fill('The database');
   await published(page);
   assert.equal(await at.server.read('db.yaml'), 'user: shop\npassword: hunter2');
   assert.deepEqual(wrong, []);

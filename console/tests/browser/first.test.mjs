@@ -105,11 +105,11 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New gray release' }).click();
-  await dialog.getByLabel('Match').fill('10.0.0.1, 10.0.0.256');
-  await dialog.getByLabel('Match').press('Enter');
+  await dialog.getByLabel('Gray rule').fill('10.0.0.1, 10.0.0.256');
+  await dialog.getByLabel('Gray rule').press('Enter');
   await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
   await shoot(page, 'first-address');
-  await dialog.getByLabel('Match').fill('10.0.0.1');
+  await dialog.getByLabel('Gray rule').fill('10.0.0.1');
   await release(page, 'Start gray release', { isOwn: true });
   await page.getByLabel('Content of wide.txt').click();
   await page.keyboard.press('Control+End');

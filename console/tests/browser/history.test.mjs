@@ -31,7 +31,7 @@ releasing('a version shows the text that was published with its message, and is 
   await older.getByText('size: 3').waitFor();
   for (const size of [1, 2, 3]) await compare(page, `size ${size}.`, `size: ${size}`);
   // The published text is compared with the one before it.
-  await compare(page, 'size 4.', 'size: 4', 'Compare from this version', /^Newer: published now/);
+  await compare(page, 'size 4.', 'size: 4', 'Compare from this version', /^Newer: current version/);
   await older.getByText('size: 3').waitFor();
   // A press anywhere in the row chooses it. Whichever is chosen first, the older text is on the left.
   await page.getByRole('rowheader', { name: /size 3\./ }).click();
@@ -128,7 +128,7 @@ test('an open page follows what others publish', async () => {
   const { page, wrong } = await visit(at, path('followed.yaml'));
   await page.getByLabel(/^Older: /).getByText('size: 1').waitFor();
   await publish('followed.yaml', 3);
-  await page.getByLabel(/^Newer: published now/).getByText('size: 3').waitFor({ timeout: 20_000 });
+  await page.getByLabel(/^Newer: current version/).getByText('size: 3').waitFor({ timeout: 20_000 });
   await page.getByLabel(/^Older: /).getByText('size: 2').waitFor();
   await page.getByRole('link', { name: 'Content', exact: true }).click();
   await publish('followed.yaml', 4);

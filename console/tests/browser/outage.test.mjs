@@ -23,7 +23,7 @@ releasing('a config is written and published across an outage', async () => {
   await add('\nname: before');
   await at.server.end('SIGKILL');
   await add(' and during');
-  await page.getByLabel('Change description').fill('while it was away');
+  await page.getByLabel('Reason for change').fill('while it was away');
   await isSilent(page);
   await goOn(page);
   await page.getByText('Not published:').waitFor({ timeout: 30_000 });
@@ -31,7 +31,7 @@ releasing('a config is written and published across an outage', async () => {
   // What the page has asked for in vain is no mistake in the text.
   assert.equal(await page.getByRole('button', { name: 'Publish anyway…' }).count(), 0);
   await isBack(page);
-  assert.equal(await page.getByLabel('Change description').inputValue(), 'while it was away');
+  assert.equal(await page.getByLabel('Reason for change').inputValue(), 'while it was away');
   await published(page);
   assert.equal(await at.server.read('shop.yaml'), 'size: 1\nname: before and during');
   assert.deepEqual(wrong, []);

@@ -17,7 +17,7 @@ test('a proposal has what somebody else has published while it was written', asy
   assert.match(await page.locator('.cm-merge-b').innerText(), /a: 7[^]*c: 11/);
   await page.getByRole('button', { name: 'Propose or schedule…' }).click();
   // Somebody is quicker once more, while the reason is typed.
-  await page.getByRole('dialog').getByLabel('Change description').fill('for the sale');
+  await page.getByRole('dialog').getByLabel('Reason for change').fill('for the sale');
   const day = new Date(Date.now() + 2 * 86_400_000).toISOString().slice(0, 10);
   await page.getByRole('dialog').getByLabel('Publish at').first().fill(day);
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('0930');
@@ -26,7 +26,7 @@ test('a proposal has what somebody else has published while it was written', asy
   await page.getByRole('dialog').waitFor({ state: 'detached' });
   await until('the newest text is there', async () => /a: 8[^]*c: 11/.test(await page.locator('.cm-merge-b').innerText()));
   await page.getByRole('button', { name: 'Propose or schedule…' }).click();
-  assert.equal(await page.getByRole('dialog').getByLabel('Change description').inputValue(), 'for the sale');
+  assert.equal(await page.getByRole('dialog').getByLabel('Reason for change').inputValue(), 'for the sale');
   assert.equal(await page.getByRole('dialog').getByLabel('Publish at: time').inputValue(), '0930');
   await page.getByRole('dialog').getByLabel('Publish at').first().fill('');
   await page.getByRole('dialog').getByLabel('Publish at: time').fill('');
@@ -54,7 +54,7 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await typeAtEnd(mei.page, 'guarded.yaml', '0');
   await mei.page.getByRole('button', { name: 'Review and propose…' }).click();
   await mei.page.getByRole('button', { name: 'Propose…' }).click();
-  await mei.page.getByRole('dialog').getByLabel('Change description').fill('more room');
+  await mei.page.getByRole('dialog').getByLabel('Reason for change').fill('more room');
   await confirm(mei.page, 'Propose');
   await mei.page.getByText('0 of 1 approvals').first().waitFor();
   assert.equal(await mei.page.getByRole('button', { name: 'Approve' }).count(), 0);
@@ -163,7 +163,7 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   await lena.page.getByRole('button', { name: 'Propose a change' }).click();
   await typeAtEnd(lena.page, 'again.yaml', '\npool: 2');
   await lena.page.getByLabel('Tags').fill('blue');
-  await lena.page.getByLabel('Change description').fill('a larger pool');
+  await lena.page.getByLabel('Reason for change').fill('a larger pool');
   await goOn(lena.page);
   const dialog = lena.page.getByRole('dialog');
   for (const text of ['Line 4: Map keys must be unique', 'red → blue']) await dialog.getByText(text).waitFor();

@@ -102,7 +102,7 @@ test('where the syntax check refuses, no button offers to publish a mistake', as
 test('a reason alone is no change, also for Ctrl+Enter', async () => {
   await at.server.publish('reason.txt', 'same');
   const { page, wrong } = await visit(at, configPage('reason.txt'));
-  await page.getByLabel('Change description').fill('only a reason');
+  await page.getByLabel('Reason for change').fill('only a reason');
   await page.keyboard.press('Control+Enter');
   await page.getByText('No changes.').waitFor();
   await typeAtEnd(page, 'reason.txt', ' and more');
@@ -154,7 +154,7 @@ for (const level of ['3', '2']) {
     await server.publish('older.txt', 'first', { desc: 'about' });
     const { page, context, wrong } = await visit({ browser: at.browser, server }, configPage('older.txt'));
     await typeAtEnd(page, 'older.txt', ' and second');
-    await page.getByLabel('Description', { exact: true }).fill('other');
+    await page.getByLabel('Config description').fill('other');
     await published(page);
     assert.equal(await server.read('older.txt'), 'first and second');
     await page.getByRole('button', { name: 'Undo' }).click();
@@ -172,7 +172,7 @@ test('Tab passes the editor until something is typed, and then indents', async (
   const editor = page.getByLabel('Content of tab.yaml');
   await editor.focus();
   await page.keyboard.press('Tab');
-  assert.ok(await page.getByLabel('Change description').evaluate(one => one === document.activeElement));
+  assert.ok(await page.getByLabel('Reason for change').evaluate(one => one === document.activeElement));
   await editor.focus();
   await page.keyboard.press('Control+Home');
   await page.keyboard.type('b:\n');
@@ -187,16 +187,16 @@ test('Tab passes the editor until something is typed, and then indents', async (
 releasing('description and reason are part of the draft', async () => {
   await at.server.publish('fields.txt', 'text');
   const { page, wrong } = await visit(at, configPage('fields.txt'));
-  await page.getByLabel('Change description').fill('after the alarm');
-  await page.getByLabel('Description', { exact: true }).fill('Limits');
+  await page.getByLabel('Reason for change').fill('after the alarm');
+  await page.getByLabel('Config description').fill('Limits');
   await page.getByRole('link', { name: 'History' }).click();
   await page.getByRole('link', { name: 'Content', exact: true }).click();
-  assert.equal(await page.getByLabel('Change description').inputValue(), 'after the alarm');
+  assert.equal(await page.getByLabel('Reason for change').inputValue(), 'after the alarm');
   await page.reload();
-  assert.deepEqual([await page.getByLabel('Change description').inputValue(), await page.getByLabel('Description', { exact: true }).inputValue()], ['after the alarm', 'Limits']);
+  assert.deepEqual([await page.getByLabel('Reason for change').inputValue(), await page.getByLabel('Config description').inputValue()], ['after the alarm', 'Limits']);
   await published(page);
   await page.reload();
-  assert.equal(await page.getByLabel('Change description').inputValue(), '');
+  assert.equal(await page.getByLabel('Reason for change').inputValue(), '');
   assert.deepEqual(wrong, []);
 });
 
@@ -298,7 +298,7 @@ test('a release takes only the keyboard, and a second tab resolves its conflict 
   await page.keyboard.press('Escape');
   await page.keyboard.press('Tab');
   await page.keyboard.type('by keyboard');
-  assert.equal(await page.getByLabel('Change description').inputValue(), 'by keyboard');
+  assert.equal(await page.getByLabel('Reason for change').inputValue(), 'by keyboard');
   await page.keyboard.press('Control+Enter');
   await page.getByText('Your draft (editable)').waitFor();
   await page.keyboard.press('Control+Enter');

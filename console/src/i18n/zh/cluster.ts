@@ -37,7 +37,7 @@ export const cluster: Record<string, string> = {
   'Download a backup': '下载备份',
   'Edit {{name}}': '编辑 {{name}}',
   Candidate: 'Candidate',
-  'Lag (entries)': '落后条目',
+  'Lag (log entries)': '落后条目',
   'Filter namespaces': '筛选命名空间',
   Follower: 'Follower',
   'Free disk': '磁盘剩余',

@@ -21,7 +21,7 @@ export const shared: Record<string, string> = {
   Close: '关闭',
   Cluster: '集群',
   Configs: '配置',
-  'Configs named “{{text}}”': '名称包含“{{text}}”的配置',
+  'Configs with “{{text}}” in the Data ID': '名称包含“{{text}}”的配置',
   'Configs that contain “{{text}}”': '内容包含“{{text}}”的配置',
   Copied: '已复制',
   Copy: '复制',

@@ -12,8 +12,7 @@ import { Change, useNamed } from './change';
 import { entryOf, routeOf } from './kinds';
 import { isVersion } from './numbers';
 import { NamespaceField } from './parts';
-
-const PROTOCOLS: Record<string, string> = { 'mcp-streamable': 'Streamable HTTP', 'mcp-sse': 'SSE' };
+import { PROTOCOLS } from './protocols';
 
 interface Server {
   name: AiName;

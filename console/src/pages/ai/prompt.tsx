@@ -219,7 +219,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
           <p className="help">{reason}</p>
         ) : (
           <p className="help no-phone">
-            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('is the shortcut')}
+            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('to review and publish')}
           </p>
         )}
         <p className="help no-phone">

@@ -11,6 +11,7 @@ import { Columns } from '../../ui/columns';
 import { MaskedText, MaskedValue } from '../../ui/masked';
 import { type Row, listOf, pretty, rowOf, textOf, without } from './json';
 import { Facts, Folded, Section } from './parts';
+import { protocolName } from './protocols';
 import { parametersOf } from './schema';
 
 export function Server({ server }: { server: Row }) {
@@ -22,7 +23,7 @@ export function Server({ server }: { server: Row }) {
     <>
       <Facts
         facts={[
-          [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].join(' → ')],
+          [t('Protocol'), [...new Set([server.frontProtocol, server.protocol].map(textOf).filter(Boolean))].map(protocolName).join(' → ')],
           [t('Packages'), inList(packages)],
           [t('Source code'), masked(textOf(rowOf(server.repository).url))],
           [t('Website'), masked(textOf(server.websiteUrl))],

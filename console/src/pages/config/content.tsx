@@ -52,7 +52,7 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const choice = grayVersions.length > 0 && <VersionChoice name={name} grayVersions={grayVersions} chosen={shown?.grayName ?? STABLE} onChoose={setGray} />;
   const addition = config && canWrite && (
     <button type="button" className="button plain" onClick={() => setAdding(true)}>
-      {t('New gray release (beta)…')}
+      {t('New gray release…')}
     </button>
   );
   return (
@@ -380,12 +380,12 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
         {published.rights.approvals > 0 && <p className="second">{t('Needs {{count}} approvals', { count: published.rights.approvals })}</p>}
         {gray && <p className="second">{t('Gray version for {{who}}', { who: who(gray) })}</p>}
         {!gray && published.grayVersions.length > 0 && <p className="warn">{t('These clients stay on their gray version: {{who}}', { who: published.grayVersions.map(who).join(punct('; ')) })}</p>}
-        <Field name={t('Change description')} help={t('Shown in the history.')}>
+        <Field name={t('Reason for change')} help={t('Shown in the history.')}>
           <textarea rows={2} maxLength={512} value={fields.why} onChange={event => setField('why', event.target.value)} />
         </Field>
         {!gray && (
           <>
-            <Field name={t('Description')}>
+            <Field name={t('Config description')}>
               <input value={fields.description} maxLength={256} onChange={event => setField('description', event.target.value)} />
             </Field>
             <Field name={t('Tags')} help={t('Up to five, separated by commas.')}>

@@ -98,12 +98,12 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
     >
       <Field name={t('Select clients by')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
-          <option value="beta">{t('IP address (beta)')}</option>
+          <option value="beta">{t('Client IP addresses')}</option>
           <option value="tag">{t('Client tag')}</option>
           <option value="label">{t('Client labels')}</option>
         </select>
       </Field>
-      <Field name={t('Match')} help={help[kind]} error={error}>
+      <Field name={t('Gray rule')} help={help[kind]} error={error}>
         <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
       </Field>
       <Reach name={name} kind={kind} expression={expression.trim()} />

@@ -144,7 +144,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   const ofNewer = (first: HistoryRow): string => {
     if (newer !== NOW) return after.data ? label(after.data, false) : '';
     if (!published.config) return t('Now: deleted');
-    return first.grayName ? t('Published now') : t('Newer: published now');
+    return first.grayName ? t('Current version') : t('Newer: current version');
   };
   const typeOf = (row: HistoryRow): string => String(row.attributes?.['type'] ?? published.config?.type ?? 'text');
   const isEqual = before.data !== undefined && before.data.content === second;
@@ -181,7 +181,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           second !== undefined && (
             <Suspense fallback={null}>
               {isAlone && isOnly ? (
-                <Editor key={row.id} text={plain(row.content ?? '')} type={typeOf(row)} label={t('Published now')} />
+                <Editor key={row.id} text={plain(row.content ?? '')} type={typeOf(row)} label={t('Current version')} />
               ) : (
                 <Diff before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
               )}

@@ -189,5 +189,5 @@ function Why({ one, atMs }: { one: Listener; atMs: number }) {
       </>
     );
   }
-  return one.id ? t('Notified, but has not fetched the new version.') : t('Polls every 30 seconds.');
+  return one.id ? t('Notified, but has not fetched the new version.') : t('The client polls every 30 seconds.');
 }

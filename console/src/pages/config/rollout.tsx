@@ -101,7 +101,7 @@ function Side({ title, scope, publishedMs, audience, isGray = false }: { title: 
       <p className="second">{scope}</p>
       <p className="help">
         {publishedMs === undefined ? (
-          t('Nothing is published under this name')
+          t('No stable version')
         ) : (
           <>
             {t('Last modified')} <Time ms={publishedMs} />

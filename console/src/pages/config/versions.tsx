@@ -64,7 +64,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               false,
               <>
                 <th scope="row">
-                  {t('Published now')}
+                  {t('Current version')}
                   <span className="under">{published.config.createUser}</span>
                 </th>
                 <td className="n">

@@ -136,7 +136,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const query = encodeURIComponent(text);
   const named = new URLSearchParams({ ...readingsOf(text, readable)[0] }).toString();
   const configLists = [
-    { id: 'all names', title: t('Configs named “{{text}}”', { text }), hint: '', to: `/configs?${named}` },
+    { id: 'all names', title: t('Configs with “{{text}}” in the Data ID', { text }), hint: '', to: `/configs?${named}` },
     { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },
   ];
   const serviceLists = [

@@ -57,7 +57,7 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
       read.length > 0 && (
         <>
           <Cells fine={facts.done} out={facts.all - facts.done} label={counted} /> {counted}{' '}
-          {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} were checked.', { most: WATCHED_MAX })}
+          {read.some(one => one.apart.count > 0) && t('Some clients stay on their gray version.')} {targets.length > WATCHED_MAX && t('Only the first {{most}} configs were checked.', { most: WATCHED_MAX })}
         </>
       )
     );

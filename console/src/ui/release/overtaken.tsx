@@ -44,7 +44,7 @@ export function Overtaken({ name, grayName, released, isShown, onLeave }: Props)
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
       {query.isSuccess && before !== after && (
         <Suspense fallback={<div className="editor" />}>
-          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Published now')]} />
+          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Current version')]} />
         </Suspense>
       )}
     </section>

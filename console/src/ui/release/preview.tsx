@@ -108,7 +108,7 @@ export function Preview({ changes, mistakes = [] }: { changes: readonly Change[]
 
 function ChangeDiff({ change }: { change: Change }) {
   const { t } = useTranslation();
-  return <Diff before={withReturnsMarked(change.before?.content ?? '')} after={withReturnsMarked(change.after?.content ?? '')} type={typeOf(change)} labels={[t('Published now'), t('After')]} />;
+  return <Diff before={withReturnsMarked(change.before?.content ?? '')} after={withReturnsMarked(change.after?.content ?? '')} type={typeOf(change)} labels={[t('Current version'), t('After')]} />;
 }
 
 /** The clients of a stopped gray release get the stable version, so the diff is against that, if there is one. */
@@ -119,7 +119,7 @@ function BackToStable({ change }: { change: Change }) {
   if (!stable) return <ChangeDiff change={change} />;
   const gray = change.before?.content ?? '';
   if (gray === stable.content) return <p className="second">{t('The content is unchanged.')}</p>;
-  return <Diff before={withReturnsMarked(gray)} after={withReturnsMarked(stable.content)} type={typeOf(change)} labels={[t('Published now'), t('Stable version')]} />;
+  return <Diff before={withReturnsMarked(gray)} after={withReturnsMarked(stable.content)} type={typeOf(change)} labels={[t('Current version'), t('Stable version')]} />;
 }
 
 function One({ change, all, issue, isShown }: { change: Change; all: readonly Change[]; issue: SyntaxIssue | null | undefined; isShown: boolean }) {
