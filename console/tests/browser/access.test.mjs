@@ -228,9 +228,11 @@ test('a colleague gets read access to one namespace in one dialog', async () => 
   await isAccessible(page);
   await shoot(page, 'new-user');
   await confirm(page, 'Create');
+  await page.getByText('Granted fay read access to Production.').waitFor();
   await page.getByRole('row', { name: /^gus/ }).getByRole('button', { name: 'Grant access…' }).click();
   await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
   await confirm(page, 'Grant access');
+  await page.getByText('Granted gus read access to Production.').waitFor();
   assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), ['fay prod-read-2', 'gus prod-read-2']);
   assert.deepEqual((await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')), ['prod-read-2 prod:*:* r']);
   assert.deepEqual(wrong, []);

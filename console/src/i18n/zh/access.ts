@@ -195,4 +195,8 @@ export const access: Record<string, string> = {
   'By namespace': '按命名空间',
   'By role': '按角色',
   Later: '暂不授权',
+  'Assigned role {{role}} to {{user}}.': '已将角色 {{role}} 分配给 {{user}}。',
+  'Granted {{user}} read access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读权限。',
+  'Granted {{user}} read and write access to {{place}}.': '已授予 {{user}} 对 {{place}} 的读写权限。',
+  'Added the permission to role {{role}}.': '已为角色 {{role}} 添加权限。',
 };

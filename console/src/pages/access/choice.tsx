@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { type Page, get, post, remove } from '../../api';
 import { text } from '../../lib/form';
 import { useNamespaces } from '../../session';
-import { NamespaceOptions } from '../../ui/namespace';
+import { NamespaceOptions, useNamespaceName } from '../../ui/namespace';
 import { Field } from '../../ui/parts';
 import { ADMINISTRATORS, assignRole } from './grant';
 import { RoleField } from './names';
@@ -99,6 +99,18 @@ export async function grantAccess(username: string, form: FormData): Promise<voi
   const { permission, exists } = await roleFor(form);
   if (!exists) await createRole(permission, username);
   else if ((await rowsOf('role', permission.role, { username })).totalCount === 0) await assignRole(permission.role, username);
+}
+
+/** The confirmation for a successful `grantAccess`. */
+export function useGrantMessage(): (user: string, form: FormData) => string {
+  const { t } = useTranslation();
+  const namespaceName = useNamespaceName();
+  return (user, form) => {
+    if (form.get('scope') === 'none') return t('User {{name}} was created, but has no access yet.', { name: user });
+    if (form.get('scope') === 'role') return t('Assigned role {{role}} to {{user}}.', { role: text(form, 'role'), user });
+    const values = { user, place: namespaceName(text(form, 'namespaceId')) };
+    return form.get('action') === 'r' ? t('Granted {{user}} read access to {{place}}.', values) : t('Granted {{user}} read and write access to {{place}}.', values);
+  };
 }
 
 /** The role for a token. A new role has the administrator as its user until it has its permission. */

@@ -5,9 +5,10 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, post } from '../../api';
 import { text } from '../../lib/form';
-import { punct } from '../../lib/punctuation';
+import { inList, punct } from '../../lib/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespace';
+import { useNotify } from '../../ui/notice';
 import { Field, FormDialog, STAY } from '../../ui/parts';
 import { Offered, RoleField } from './names';
 
@@ -27,6 +28,7 @@ export const assignRole = (role: string, username: string): Promise<unknown> =>
 export function AssignRole({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
   const [typed, setTyped] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
@@ -41,7 +43,9 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
     }
     setResults(done);
     await refresh();
-    return done.every(one => one.error === '') ? undefined : STAY;
+    if (done.length === 0 || done.some(one => one.error !== '')) return STAY;
+    notify({ text: t('Assigned role {{role}} to {{user}}.', { role: text(form, 'role'), user: inList(users) }) });
+    return undefined;
   };
   return (
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
@@ -67,6 +71,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
 export function AddPermission({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
   const namespaces = useNamespaces();
   const allowed = useAllowed();
   const [kind, setKind] = useState('*');
@@ -76,6 +81,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
     const resource = `${text(form, 'namespaceId')}:${text(form, 'group') || '*'}:${kind === '*' && name === '*' ? '*' : `${kind}/${name}`}`;
     await post('v3/auth/permission', { role, resource, action: text(form, 'action') });
     await refresh();
+    notify({ text: t('Added the permission to role {{role}}.', { role }) });
   };
   return (
     <FormDialog title={t('Add a permission')} action={t('Add permission')} onClose={onClose} onDo={add}>

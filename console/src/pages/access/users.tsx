@@ -9,8 +9,9 @@ import { text } from '../../lib/form';
 import { useRefresh, useSession } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
+import { useNotify } from '../../ui/notice';
 import { Field, FormDialog, Pager, SearchField, useFilters } from '../../ui/parts';
-import { AccessFields, grantAccess } from './choice';
+import { AccessFields, grantAccess, useGrantMessage } from './choice';
 import { ADMINISTRATORS } from './grant';
 import { useLossText } from './loss';
 import { NewPassword, PasswordFields, newPasswordOf, passwordFrom } from './password';
@@ -24,6 +25,8 @@ type Question = 'add' | 'password' | 'delete' | 'grant';
 export function Users() {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
+  const grantMessage = useGrantMessage();
   const session = useSession();
   const loss = useLossText();
   const [filter] = useFilters();
@@ -32,6 +35,10 @@ export function Users() {
   const params = { search: 'blur', ignoreCase: true, username: part && `*${part}*`, pageNo: filter('page') || 1, pageSize: SIZE };
   const query = useQuery({ queryKey: [PATH, params], queryFn: () => get<Page<Person>>(PATH, params), placeholderData: keepPreviousData });
   const close = (): void => setAsked(null);
+  const grant = async (user: string, form: FormData): Promise<void> => {
+    await grantAccess(user, form).finally(refresh);
+    notify({ text: grantMessage(user, form) });
+  };
   return (
     <>
       <Strangers />
@@ -73,7 +80,7 @@ export function Users() {
       )}
       {asked?.what === 'add' && <NewUser onClose={close} />}
       {asked?.what === 'grant' && (
-        <FormDialog title={t('Grant access to {{name}}', { name: asked.user })} action={t('Grant access')} onClose={close} onDo={form => grantAccess(asked.user, form).finally(refresh)}>
+        <FormDialog title={t('Grant access to {{name}}', { name: asked.user })} action={t('Grant access')} onClose={close} onDo={form => grant(asked.user, form)}>
           <AccessFields scopes={['namespace', 'role']} />
         </FormDialog>
       )}
@@ -97,6 +104,8 @@ export function Users() {
 function NewUser({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
+  const grantMessage = useGrantMessage();
   /** Set once the user exists: if granting fails, the next try only repeats that. */
   const [created, setCreated] = useState('');
   const create = async (form: FormData): Promise<void> => {
@@ -110,6 +119,7 @@ function NewUser({ onClose }: { onClose: () => void }) {
     } finally {
       await refresh();
     }
+    notify({ text: grantMessage(username, form) });
   };
   return (
     <FormDialog title={t('New user')} action={created ? t('Grant access') : t('Create')} onClose={onClose} onDo={create}>
