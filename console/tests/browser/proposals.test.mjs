@@ -57,6 +57,7 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await mei.page.getByRole('dialog').getByLabel('Reason for change').fill('more room');
   await confirm(mei.page, 'Propose');
   await mei.page.getByText('0 of 1 approvals').first().waitFor();
+  await mei.page.getByText('Approvers need write access to everything that this proposal changes in public.').waitFor();
   assert.equal(await mei.page.getByRole('button', { name: 'Approve' }).count(), 0);
 
   const { page, wrong } = await visit(at, 'proposals');
@@ -71,6 +72,18 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await page.getByRole('dialog').getByText('guarded.yaml public, ').waitFor();
   await confirm(page, 'Publish');
   await until('it is published', async () => (await at.server.read('guarded.yaml')) === 'size: 10');
+
+  // An administrator sees the approvers, without the author and without users who can write only other configs.
+  await at.server.addUser('elsewhere', 'public:*:config/other.yaml');
+  await at.server.addUser('owner', 'public:*:config/guarded.yaml');
+  await go(page, configPage('guarded.yaml'));
+  await typeAtEnd(page, 'guarded.yaml', '0');
+  await page.getByRole('button', { name: 'Review and propose…' }).click();
+  await page.getByRole('button', { name: 'Propose…' }).click();
+  await confirm(page, 'Propose');
+  await page.getByText('Can approve: mei, owner', { exact: true }).waitFor();
+  await page.getByRole('button', { name: 'Withdraw…' }).click();
+  await confirm(page, 'Withdraw');
   assert.deepEqual([...wrong, ...mei.wrong], []);
 });
 

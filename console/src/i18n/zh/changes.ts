@@ -238,4 +238,8 @@ export const changes: Record<string, string> = {
   Author: '申请人',
   Event: '事件',
   'Published without approval': '已紧急发布',
+  'Approvers must be administrators.': '审批人必须是管理员。',
+  'Approvers need write access to everything that this proposal changes in {{place}}.': '审批人需要对此申请在 {{place}} 中变更的所有内容有写权限。',
+  'An administrator can tell you who has it.': '可向管理员询问谁有此权限。',
+  'Can approve: {{names}}': '可审批的用户：{{names}}',
 };

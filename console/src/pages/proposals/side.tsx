@@ -11,6 +11,7 @@ import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
 import { NamespaceName } from '../../ui/namespace';
 import { TimeField, atMsOf } from '../../ui/release/time';
+import { ProposalApprovers } from './approvers';
 import { Named } from './change';
 import { useWasTimed } from './timed';
 
@@ -62,6 +63,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
         <section className="stack">
           {needed > 0 && <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>}
           {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('You cannot approve your own changes.')}</p>}
+          {needed > 0 && !isApproved && !proposal.isOutdated && !actions.includes('approve') && <ProposalApprovers proposal={proposal} />}
           {actions.map(action => (
             <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={!isShown && action !== 'reject' && action !== 'withdraw'} onClick={() => setAsked(action)}>
               {names[action]}
