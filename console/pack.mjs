@@ -37,6 +37,25 @@ pub(super) static FILES: &[File] = &[
 ${files.map(entry).join('')}];
 `;
 
+const FIRST_LOAD_MAX_KIB = 200;
+const manifest = JSON.parse(readFileSync(new URL('dist/.vite/manifest.json', here), 'utf8'));
+
+/** The compressed size of the HTML page and these modules, with all their static imports and style sheets. */
+function loadKib(modules) {
+  const chunks = new Set(modules);
+  for (const name of chunks) for (const imported of manifest[name].imports ?? []) chunks.add(imported);
+  const paths = new Set(['index.html', ...[...chunks].flatMap(name => [manifest[name].file, ...(manifest[name].css ?? [])])]);
+  return files.filter(file => paths.has(file.path)).reduce((sum, file) => sum + gzipSync(file.content, { level: 9 }).length, 0) / 1024;
+}
+
+const firstPage = ['index.html', 'src/pages/overview.tsx'];
+const firstLoad = loadKib(firstPage);
+console.log(`first load: ${firstLoad.toFixed(1)} KiB, in Chinese ${loadKib([...firstPage, 'src/i18n/zh.ts']).toFixed(1)} KiB`);
+if (firstLoad >= FIRST_LOAD_MAX_KIB) {
+  console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with part() from src/lib/part.ts`);
+  process.exit(1);
+}
+
 if (process.argv.includes('--check')) {
   const same = readFileSync(list, 'utf8') === rust
     && files.every(file => gunzipSync(readFileSync(new URL(`bundle/${file.packed}`, here))).equals(file.content));

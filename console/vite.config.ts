@@ -8,7 +8,7 @@ const server = process.env['RNACOS_ADDRESS'] ?? 'http://127.0.0.1:8848';
 export default defineConfig({
   base: './',
   plugins: [react(), tailwindcss()],
-  build: { target: 'es2022', assetsInlineLimit: 0, chunkSizeWarningLimit: 700, modulePreload: { polyfill: false } },
+  build: { target: 'es2022', manifest: true, assetsInlineLimit: 0, chunkSizeWarningLimit: 700, modulePreload: { polyfill: false } },
   server: { host: '127.0.0.1', proxy: { '/v3': server } },
   test: { include: ['src/**/*.test.ts'] },
 });

@@ -4,7 +4,7 @@ import { createRoot } from 'react-dom/client';
 import { HashRouter } from 'react-router';
 import { Refusal } from './api';
 import { App } from './app';
-import './i18n';
+import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/clicks';
 import './lib/theme';
 import './styles/index.css';
@@ -22,12 +22,14 @@ const client = new QueryClient({
 
 keepClicksOnTarget();
 
-createRoot(document.getElementById('root')!).render(
-  <StrictMode>
-    <QueryClientProvider client={client}>
-      <HashRouter>
-        <App />
-      </HashRouter>
-    </QueryClientProvider>
-  </StrictMode>,
-);
+void initLanguage().then(() => {
+  createRoot(document.getElementById('root')!).render(
+    <StrictMode>
+      <QueryClientProvider client={client}>
+        <HashRouter>
+          <App />
+        </HashRouter>
+      </QueryClientProvider>
+    </StrictMode>,
+  );
+});

@@ -2,7 +2,6 @@ import i18next, { type PostProcessorModule } from 'i18next';
 import { initReactI18next } from 'react-i18next';
 import { en } from './en';
 import { learnChinese } from './server';
-import { zh } from './zh';
 
 /** English texts are the keys; `zh.ts` has each of them, which a test checks. */
 export type Language = 'en' | 'zh-CN';
@@ -26,26 +25,37 @@ const joining: PostProcessorModule = {
 
 void i18next.use(initReactI18next).use(joining).init({
   postProcess: joining.name,
-  lng: wanted(),
+  lng: 'en',
   fallbackLng: false,
   keySeparator: false,
   nsSeparator: false,
-  resources: { en: { translation: en }, 'zh-CN': { translation: zh } },
+  resources: { en: { translation: en } },
   interpolation: { escapeValue: false },
   showSupportNotice: false,
 } as Parameters<typeof i18next.init>[0]);
 
-const mark = (): void => {
-  document.documentElement.lang = i18next.language;
-};
-mark();
-/** Without these texts, messages of the server stay in English. */
-const learn = (language: Language): Promise<void> => (language === 'zh-CN' ? learnChinese().catch(() => undefined) : Promise.resolve());
-void learn(wanted());
+/** Chinese is loaded on demand. If that fails, the current language stays. */
+async function applyLanguage(): Promise<void> {
+  const language = wanted();
+  if (language === 'zh-CN') {
+    const loaded = await import('./zh').catch(() => null);
+    if (!loaded || wanted() !== language) return;
+    i18next.addResourceBundle(language, 'translation', loaded.zh);
+  }
+  await i18next.changeLanguage(language);
+  document.documentElement.lang = language;
+}
+
+/** If these translations fail to load, server messages stay in English. */
+const loadServerMessages = (): Promise<void> => (wanted() === 'zh-CN' ? learnChinese().catch(() => undefined) : Promise.resolve());
+
+/** Resolves when the first page can be rendered. It does not wait for the translations of server messages. */
+export function initLanguage(): Promise<void> {
+  void loadServerMessages();
+  return applyLanguage();
+}
 
 export function speak(language: Language): void {
   localStorage.setItem('language', language);
-  void learn(language)
-    .then(() => i18next.changeLanguage(language))
-    .then(mark);
+  void loadServerMessages().then(applyLanguage);
 }
