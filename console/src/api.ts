@@ -6,10 +6,10 @@ import type { Permission } from './lib/rights';
 
 export type Params = Record<string, string | number | boolean | undefined | null>;
 
-/** What the server says when the login of a request is missing or has ended. */
+/** Server messages for a missing or expired session. */
 const ENDED = /user not found|token (expired|invalid)|unknown user|log in again/i;
 
-/** The server said no, or did not answer. */
+/** An error response, or a request without a response. */
 export class Refusal extends Error {
   /** The session has ended. */
   readonly needsLogin: boolean;
@@ -17,7 +17,7 @@ export class Refusal extends Error {
 
   constructor(
     readonly status: number,
-    /** The message of the server as it came. */
+    /** The original server message. */
     readonly said: string,
     readonly code = 0,
     readonly at = new Date(),
@@ -35,7 +35,7 @@ type Again = () => Promise<boolean>;
 
 let logInAgain: Again = () => Promise.resolve(false);
 
-/** Sets what is done when a request shows that the session has ended. */
+/** Sets the handler for an expired session. */
 export function whenEnded(again: Again): void {
   logInAgain = again;
 }
@@ -58,7 +58,7 @@ function form(params: Params): URLSearchParams {
   return new URLSearchParams(given.map(([name, value]): [string, string] => [name, String(value)]));
 }
 
-/** A request that is refused because the session has ended waits for the login, and is then sent again. */
+/** A request that fails because the session expired is retried after the next login. */
 async function send(method: string, path: string, params: Params, body?: BodyInit, type?: string, isRepeated = false): Promise<Response> {
   const isForm = (method === 'POST' || method === 'PUT') && body === undefined;
   const query = isForm ? '' : `?${form(params)}`;
@@ -82,7 +82,7 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
   throw refused;
 }
 
-/** Their refusals are the answer that was asked for. */
+/** Authentication errors from these routes go directly to the caller. */
 const OF_LOGINS = /^v3\/(auth\/user\/(login|admin)|console\/rnacos\/session)$/;
 
 async function refusal(response: Response): Promise<Refusal> {
@@ -99,7 +99,7 @@ async function refusal(response: Response): Promise<Refusal> {
 async function ask<T>(method: string, path: string, params: Params = {}, body?: BodyInit, type?: string): Promise<T> {
   const response = await send(method, path, params, body, type);
   const told = (await response.json()) as { code?: number; message?: string; data: T };
-  // Some refusals of Nacos come with the status 200.
+  // Some Nacos errors have HTTP status 200.
   if (told.code !== undefined && told.code !== 0 && told.code !== 200) {
     const reason = (told.data as { reason?: string } | null)?.reason;
     throw new Refusal(response.status, [told.message ?? String(told.code), reason].filter(Boolean).join(': '), told.code);
@@ -130,8 +130,8 @@ export async function login(username: string, password: string): Promise<void> {
 const SAVED_MS = 60_000;
 
 /**
- * Has the browser save an answer as a file, under `name` or else the name that the server gives. A link would not do:
- * the session counts only with a header.
+ * Saves a response as a file, under `name` or the server's file name. A plain link cannot send the header that the session
+ * requires.
  */
 export async function download(path: string, params: Params, name = '', method: 'GET' | 'POST' = 'GET'): Promise<void> {
   const response = await send(method, path, params);
@@ -155,7 +155,7 @@ export interface Page<T> {
 export interface Session {
   user: string | null;
   isAdministrator: boolean;
-  /** Of the user's roles; missing for those who may do everything. */
+  /** Permissions of the user's roles; absent for unrestricted users. */
   permissions?: Permission[];
   /** Which health checks this node makes of persistent instances. */
   healthChecks?: 'off' | 'tcp' | 'all';
@@ -166,12 +166,12 @@ export interface Session {
   outsider: { administrators: string[]; lacksGroups: boolean; missingClaim: string | null } | null;
   /** The LDAP server is not responding. */
   companyIsSilent: boolean;
-  /** What the login page shows. */
+  /** Options for the login page. */
   loginOffer: { withForm: boolean; withProvider: boolean; button: string | null };
   version: string;
   node: number;
   cluster: string;
-  /** What the operator calls the cluster, such as `shanghai-prod`, and its colour. */
+  /** The display name of the cluster, such as `shanghai-prod`, and its colour. */
   clusterName?: string | null;
   clusterColour?: string | null;
 }
@@ -185,7 +185,7 @@ export interface Namespace {
   type: number;
 }
 
-/** Names of a config, as the API wants them. */
+/** The API parameters that identify a config. */
 export interface ConfigName {
   namespaceId: string;
   groupName: string;
@@ -271,7 +271,7 @@ export interface HistoryRow extends ConfigName {
   grayRule?: string;
   /** Lists have none of the following. */
   content?: string;
-  /** What the version had beside its content. */
+  /** Attributes of the version. */
   attributes?: Params;
 }
 
@@ -281,14 +281,14 @@ export interface ServiceHit {
   name: string;
   clusters: number;
   instances: number;
-  /** Those that callers get. */
+  /** Instances that are returned to callers. */
   healthy: number;
   /** Unhealthy instances that are not offline. */
   failing: number;
-  /** Those that were taken offline. */
+  /** Instances that were taken offline. */
   out: number;
   isProtected: boolean;
-  /** Its namespace is served by DNS, but no name there means this service. */
+  /** DNS is enabled for the namespace, but no DNS name resolves to this service. */
   lacksDnsName?: boolean;
 }
 
@@ -300,9 +300,9 @@ export interface Lost {
   atMs: number;
   /** Clients that still subscribe to it. */
   subscribers: number;
-  /** Of its last instance. */
+  /** Identifies the last instance. */
   lastAddress?: string | null;
-  /** What its last instance has read, as far as the user may read them. */
+  /** Configs that the last instance listened to, filtered by the user's permissions. */
   configs?: ConfigName[];
 }
 
@@ -321,11 +321,11 @@ export interface Instance {
   lastBeatMs?: number | null;
   /** Last health check of a persistent instance: `error` is null when it has passed. */
   check?: { atMs: number; error: string | null; failures: number } | null;
-  /** Since when it is healthy, or is not, ms since 1970. */
+  /** Time of the last health change, ms since 1970. */
   sinceMs?: number | null;
-  /** Its connection through a proxy has ended, and it stays until its client returns. */
+  /** The proxy connection closed; the instance is retained until its client reconnects. */
   isKept?: boolean;
-  /** When it is brought online by itself, ms since 1970. */
+  /** When the instance is automatically brought online, ms since 1970. */
   untilMs?: number | null;
 }
 
@@ -357,9 +357,9 @@ export interface Member {
   load: number;
   uptimeS: number;
   notices: string[];
-  /** How much of each limit the node uses. Empty if it does not answer, or has an older version. */
+  /** Usage of each capacity limit. Empty if the node is unreachable or runs an older version. */
   shares: { of: string; used: number; max: number }[];
-  /** When the answering node had no connection to it, oldest first. Nodes of version 0.3 do not say it. */
+  /** Periods in which the serving node could not reach this member, oldest first. Not reported by version 0.3. */
   silences?: Silence[];
 }
 
@@ -367,7 +367,7 @@ export interface Silence {
   fromMs: number;
   /** `null` while it lasts. */
   toMs: number | null;
-  /** It had begun when the answering node first looked. */
+  /** The outage began before the serving node's first check. */
   mayBeOlder: boolean;
 }
 
@@ -383,9 +383,9 @@ export interface AuditRow {
   /** The server's name for what was changed, such as `config` or `mcpServer`. */
   kind?: string;
   namespaceId?: string | null;
-  /** It was published although a rule asked for approvals. */
+  /** The publish bypassed an approval rule. */
   isEmergency?: boolean;
-  /** Of an MCP server, an agent, a prompt or a skill. */
+  /** Set for an MCP server, an agent, a prompt or a skill. */
   name?: string;
   version?: string | null;
 }

@@ -10,14 +10,14 @@ import { Boundary } from './ui/boundary';
 import { Frame } from './ui/frame';
 import { Failed } from './ui/loaded';
 
-/** The same as in index.html, which stays until the server has said who is logged in. */
+/** The placeholder from index.html, shown until the session is loaded. */
 const First = () => (
   <div className="first">
     <p>rnacos</p>
   </div>
 );
 
-/** Another user who logs in begins on the first page: the last one may be closed to them. */
+/** A different user starts on the overview, because they may not have access to the previous page. */
 function useFirstPage(user: string | null | undefined): void {
   const go = useNavigate();
   const last = useRef(user);
@@ -46,7 +46,7 @@ export function App() {
   );
   const wasSilent = useRef(false);
   useEffect(() => {
-    // Queries that failed while the node was silent are repeated when it answers again.
+    // Refetch queries when the node is reachable again.
     if (wasSilent.current && !session.error) void client.invalidateQueries({ predicate: query => query.queryKey[0] !== 'session' });
     wasSilent.current = session.error !== null;
   }, [session.error, client]);
@@ -63,7 +63,7 @@ export function App() {
   if (!shown) return <Login />;
   return (
     <SessionContext value={shown}>
-      {/* What one user has typed and chosen is not there for the next one, who may have logged in in another tab. */}
+      {/* Reset all UI state when the user changes, for example after a login in another tab. */}
       <Frame key={shown.user}>
         <Boundary at={pathname}>
           <Pages />

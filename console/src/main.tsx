@@ -12,7 +12,7 @@ import './styles/index.css';
 const client = new QueryClient({
   defaultOptions: {
     queries: {
-      // What the server refuses stays refused; what did not reach it may the next time.
+      // Retry only network errors and HTTP 503.
       retry: (count, error) => count < 2 && error instanceof Refusal && (error.status === 0 || error.status === 503),
       staleTime: 2_000,
       refetchOnWindowFocus: true,

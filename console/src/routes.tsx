@@ -39,7 +39,7 @@ const ROUTES = [
 
 const Routed = () => useRoutes(ROUTES);
 
-/** The page of the present address. While the next page is loaded, the router keeps the one before it. */
+/** Renders the current route. The previous page stays visible while the next one loads. */
 export function Pages() {
   const { pathname } = useLocation();
   const [hasFirst, setHasFirst] = useState(false);

@@ -6,7 +6,7 @@ import { type Namespace, Refusal, type Session, get, whenEnded } from './api';
 
 export const SessionContext = createContext<Session | null>(null);
 
-/** Who uses the console; there is one wherever a page is shown. */
+/** The current session, available on every page. */
 export function useSession(): Session {
   const session = useContext(SessionContext);
   if (!session) throw new Error('no session');
@@ -15,7 +15,7 @@ export function useSession(): Session {
 
 export const useRights = (): Rights => new Rights(useSession());
 
-/** What people call the cluster; without a name, its id. */
+/** The display name of the cluster, or its ID. */
 export const clusterOf = (session: Session): string => session.clusterName || session.cluster;
 
 /** When the user last interacted with the page. The server extends a session that is used, not one that is only open. */
@@ -23,7 +23,7 @@ let touchedMs = Date.now();
 for (const event of ['pointerdown', 'keydown', 'wheel']) addEventListener(event, () => (touchedMs = Date.now()), { capture: true, passive: true });
 const USED_MS = 60_000;
 
-/** Asked all the time: it also tells whether the node answers. */
+/** Polls the session, which also detects an unreachable node. */
 export function useSessionQuery() {
   const client = useQueryClient();
   return useQuery({

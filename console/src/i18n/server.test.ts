@@ -26,7 +26,7 @@ const SHOWN = [
 const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
-    // Programs and gateways publish servers and agents.
+    // MCP servers and agents are published by applications and gateways.
     'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|src/service/ai[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
@@ -62,7 +62,7 @@ const said = new Set(
     .map(found => found[1]!.replace(/\\\n\s*/g, '').replaceAll('\\"', '"').replace(/\{[^{}]*\}/g, '{}'))
     // Settings of the raft core.
     .filter(text => !/_ticks|^\{\} must be at least/.test(text))
-    // A text of values alone says what they say.
+    // A message with only placeholders needs no translation.
     .filter(text => /[a-z]{2}/i.test(text.replaceAll('{}', '').replace(/^caused: |\\r\\n/, ''))),
 );
 

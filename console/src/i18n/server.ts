@@ -1,9 +1,9 @@
-// What the server says, in the words of the console. The API keeps its English texts, which programs may read.
+// Localizes server messages. The API keeps its English messages, which clients may parse.
 
 import i18next from 'i18next';
 import { tidy } from '../lib/format';
 
-/** Marks a text that is shown later: a test looks for its translation. */
+/** Marks a translation key, so that the translation test finds it. */
 const say = (text: string): string => text;
 
 const WORDS: [RegExp, string][] = [
@@ -48,7 +48,7 @@ function inChinese(said: string): string {
   return said;
 }
 
-/** The same message for people; a message without other words stays as it is. */
+/** Returns the localized message, or the original if there is no translation. */
 export function inOwnWords(said: string): string {
   const plain = said.replace(/^Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
   for (const [pattern, text] of WORDS) {

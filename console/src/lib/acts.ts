@@ -1,4 +1,4 @@
-// Rows of the audit as people read them: what was done, and to what, with the page of it.
+// Formats audit rows for display: action, target and link.
 
 import type { AuditRow, ConfigName } from '../api';
 import { AI_GROUPS, aiListPath, aiPath, aiVersionsPath, isAiKind } from './ai';
@@ -6,10 +6,10 @@ import { namespacePath } from './namespaces';
 import { pathOf } from './paths';
 import { inList } from './punctuation';
 
-/** Marks a text that is shown later: a test looks for its translation. */
+/** Marks a translation key, so that the translation test finds it. */
 const say = (text: string): string => text;
 
-/** By the name of the API. */
+/** Action labels, keyed by API name. */
 export const ACTS: Record<string, string> = {
   'config.publish': say('Config published'),
   'config.remove': say('Config deleted'),
@@ -97,7 +97,7 @@ const IN_EMERGENCY: Record<string, string> = {
   'config.remove': say('Emergency deletion'),
 };
 
-/** Rows whose action alone does not say what was done, by action and target. */
+/** Labels that depend on both the action and the target. */
 const CLEARER: [RegExp, string][] = [
   [/^config\.publish .* variant \S+$/s, say('Gray version published')],
   [/^config\.remove .* variant \S+$/s, say('Gray release stopped')],
@@ -107,13 +107,13 @@ const CLEARER: [RegExp, string][] = [
   [/^logins\.require false$/, say('Client authentication disabled')],
 ];
 
-/** What was done, as a text to translate. */
+/** The translation key for the action of a row. */
 export function actOf({ action, target, kind = '', isEmergency, version }: Row): string {
   const clearer = CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1];
   return clearer || (isEmergency && IN_EMERGENCY[action]) || (version && OF_VERSIONS[action]) || OF_SETTINGS[kind] || ACTS[action] || action;
 }
 
-/** What a target says beside the name. */
+/** Details of a target other than its name. */
 const NOTES: [RegExp, string][] = [
   [/^variant beta$/, say('gray release by IP address')],
   [/^variant (?:tag|label)_(?<name>\S+)$/, say('gray release for {{name}}')],
@@ -132,11 +132,11 @@ const NOTES: [RegExp, string][] = [
 
 type Note = [string, Record<string, string | number>?];
 
-/** The notes of a row as texts to translate, with their values; without values, what the user has written. `show` writes a moment. */
+/** The notes of a row as translation keys with values. A note without values is user input. `show` formats a timestamp. */
 export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (ms: number) => string): Note[] {
   if (notes) return notes;
   const [, place = '', others = '', changes = ''] = /^((?:variant |cluster |proposal )?[^\s(]\S*)?(?: (and \d+ more))?(?: ?\((.*)\))?$/.exec(more) ?? [];
-  // What the action says already.
+  // Already implied by the action.
   const isTold = /^(taken out|put back)$/.test(changes);
   const parts = [place.replace(/:DEFAULT$/, ''), others, ...(isTold ? [] : changes.split(', '))].filter(Boolean);
   return parts.map(part => {
@@ -149,18 +149,18 @@ export function notesOf({ more, notes }: Pick<Target, 'more' | 'notes'>, show: (
 }
 
 export interface Target {
-  /** What is named first: the config, the service, the user. */
+  /** The primary name: a config, service or user. */
   name: string;
   /** The rest of the text. */
   more: string;
-  /** What the rest means, where it is no text of the server. */
+  /** A label for the remainder, unless that is a server message. */
   notes?: Note[];
   /** The name is the id of a namespace, or a text to translate. */
   isNamespace?: true;
   isText?: true;
   namespaceId?: string;
   groupName?: string;
-  /** The page of it. */
+  /** The path of the target's page. */
   path?: string;
   /** A config, whose diff can be shown. */
   config?: ConfigName;
@@ -171,7 +171,7 @@ export interface Target {
 /** `namespace:group:config/name` or `namespace:group:naming/name`. Names of services may have spaces and colons. */
 const RESOURCE = /^(?<namespaceId>[^:]*):(?<groupName>.*?):(?<kind>config|naming|ai)\/(?<name>.*)$/s;
 
-/** What may follow the name, by the first word of the action. */
+/** Patterns for the text after the name, keyed by the first word of the action. */
 const MORE: Record<string, RegExp> = {
   config: / (variant \S+)$/,
   cluster: / (cluster \S+)$/,
@@ -180,7 +180,7 @@ const MORE: Record<string, RegExp> = {
   user: / (\((?:logins stay valid|the first administrator)\))$/,
 };
 
-/** By the last word of a permission. */
+/** Keyed by the last word of a permission. */
 const RIGHTS: Record<string, string> = { r: say('read'), w: say('write'), rw: say('read and write') };
 
 /** Rows that are not about a config or a service, by the first word of the action. */
@@ -222,7 +222,7 @@ function nameAndValue(target: string): [string, string] {
   return [name, value.join('=')];
 }
 
-/** What the value of a setting may have. */
+/** Possible fields of a setting's value. */
 interface Setting {
   mode?: string;
   patterns?: unknown[];
@@ -278,7 +278,7 @@ export function targetOf(row: Row): Target {
   if (!found) return { ...(proposal ? { ...ofNamespace(whole), path: proposal } : (OTHERS[about]?.(whole, action) ?? { name: whole })), more };
   const [namespaceId, groupName, name] = [found['namespaceId'] || 'public', found['groupName']!, found['name']!];
   if (found['kind'] === 'ai') return { name, more, namespaceId, path: proposal || aiListPath(about === 'skill' ? 'skill' : 'prompt', namespaceId) };
-  // The names of the configs that store these mean nothing to people.
+  // The Data IDs of the backing configs are meaningless to users.
   const stored = proposal && AI_GROUPS[groupName];
   if (stored) return { name: stored === 'agent' ? say('Agent') : say('MCP server'), isText: true, more, namespaceId, path: proposal };
   const isConfig = found['kind'] === 'config';
@@ -286,5 +286,5 @@ export function targetOf(row: Row): Target {
   return { name, more, namespaceId, groupName, path, ...(isConfig && !more && { config: { namespaceId, groupName, dataId: name } }) };
 }
 
-/** Whether the server has done it by itself: it publishes proposals at their time, and closes those that stay outdated. */
+/** Whether the action was automatic: the server publishes scheduled proposals and closes those that stay outdated. */
 export const isByServer = ({ action, user, address }: Pick<AuditRow, 'action' | 'user' | 'address'>): boolean => action.startsWith('proposal.') && !user && !address;

@@ -1,4 +1,4 @@
-// IP addresses as people type them.
+// Parses IP addresses from user input.
 
 const BYTE = '(25[0-5]|2[0-4]\\d|1\\d\\d|[1-9]?\\d)';
 const IPV4 = new RegExp(`^${BYTE}(\\.${BYTE}){3}$`);

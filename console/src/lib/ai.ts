@@ -19,9 +19,9 @@ export interface AiName {
 
 /** An entry as a search finds it. */
 export interface AiHit extends AiName {
-  /** Of an MCP server. */
+  /** Set for an MCP server. */
   id: string | null;
-  /** The version that programs get, if one is published. */
+  /** The default version for clients, if one is published. */
   version: string | null;
   description: string | null;
   /** The MCP server or skill is disabled. */
@@ -42,7 +42,7 @@ export const aiPath = (kind: AiKind, namespaceId: string, name: string): string 
 export const aiVersionsPath = (kind: AiKind, namespaceId: string, name: string, version?: string | null): string =>
   `${aiPath(kind, namespaceId, name)}/versions${version ? `?${new URLSearchParams({ to: version })}` : ''}`;
 
-/** What one entry of a kind is called. */
+/** The singular display name of a kind. */
 export const aiKindName = (t: TFunction, kind: AiKind): string =>
   ({ mcpServer: t('MCP server'), agent: t('Agent'), prompt: t('Prompt'), skill: t('Skill') })[kind];
 

@@ -11,7 +11,7 @@ import { version } from './versions';
 const ROWS_MAX = 500;
 
 export interface Way {
-  /** To the content from before. If there was none, the config is deleted. */
+  /** Restores the previous content, or deletes the config if there was none. */
   change: Change;
   /** The number of later changes, which are reverted too. */
   later: number;
@@ -20,7 +20,7 @@ export interface Way {
   rights: ConfigRights;
 }
 
-/** The config is already what this way would make of it. */
+/** Whether the config already matches the rollback target. */
 export const isBack = ({ change }: Way): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
 
 /** The version before the published one. After a roll-back, that is the one before the content that was published again. */
@@ -49,7 +49,7 @@ export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | 
   const row = formal[at];
   if (!row) return null;
   const isNew = row.opType.trim() === 'I';
-  // Of an update or a deletion, the row has the content from before.
+  // The history row of an update or deletion contains the previous content.
   const found = isNew ? row : await get<HistoryRow>('v3/console/cs/history', { ...name, nid: row.id });
   const change = changeOf(name, now, isNew ? null : (found.content ?? ''), attributesThen(found, now));
   return { change, later: at, target: isNew ? undefined : formal[at + 1], rights };

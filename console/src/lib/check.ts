@@ -1,4 +1,4 @@
-// Whether a text is what its type says, and how it is formatted. Runs in a worker: pages ask `checker.ts`.
+// Syntax checking and formatting. Runs in a worker; pages use `checker.ts`.
 
 import { parse as parseToml } from 'smol-toml';
 import { type Document, isScalar, parseAllDocuments, visit } from 'yaml';

@@ -19,7 +19,7 @@ export const canFormat = (type: string): boolean => type === 'json' || type === 
 
 export interface SyntaxIssue {
   message: string;
-  /** From 1; `null`: not known. */
+  /** 1-based; `null` if unknown. */
   line: number | null;
 }
 
@@ -29,7 +29,7 @@ export class Superseded extends Error {}
 interface Latest {
   job: Job;
   result: Promise<unknown>;
-  /** Gives the worker to the next job; a job that runs ends. */
+  /** Frees the worker for the next job, cancelling a running one. */
   take: () => Worker | null;
 }
 
@@ -55,7 +55,7 @@ function run(job: Job): Promise<unknown> {
   });
   worker.onerror = ({ message }) => {
     latest.delete(job.work);
-    // Without a message, the worker itself was not loaded.
+    // An error without a message means that the worker failed to load.
     fail(new Error(message || i18next.t('The server is not responding.')));
   };
   const take = (): Worker | null => {

@@ -17,7 +17,7 @@ export interface DraftName extends ConfigName {
   gray: string;
 }
 
-/** What is typed beside the content. */
+/** Form fields other than the content. */
 export interface Fields {
   type: string;
   /** Reason for the change, for the history. */
@@ -30,20 +30,20 @@ export interface Fields {
 export interface Draft extends Partial<Fields> {
   /** MD5 of the published content that it began from; empty for a new config. */
   md5: string;
-  /** That content. */
+  /** The base content. */
   base: string;
   text: string;
   at: number;
 }
 
-/** As it is stored: large contents would not fit twice. */
+/** The stored form is a patch, because large content would not fit in storage twice. */
 interface Stored extends Omit<Draft, 'text' | 'base'> {
   /** Key of the published content in the same storage. */
   baseAt?: string;
   /** Older drafts have the published content, and the oldest ones also their own. */
   base?: string;
   text?: string;
-  /** What `base` has from here … */
+  /** The range of `base` from here … */
   from?: number;
   /** … to here is replaced by `typed`. */
   to?: number;
@@ -211,7 +211,7 @@ export function keepDraftsOf(user: string | null): void {
   attempt(() => localStorage.removeItem(AWAY + JSON.stringify(user)));
 }
 
-/** Follows the logouts of other tabs: at once, or when this tab is loaded again. */
+/** Applies logouts from other tabs, immediately or on the next reload. */
 function followLogouts(): void {
   for (const one of attempt(() => Object.keys(localStorage)) ?? []) if (one.startsWith(LOGOUT)) attempt(() => dropOutlived(JSON.parse(one.slice(LOGOUT.length)) as string | null));
 }

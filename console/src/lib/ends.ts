@@ -26,7 +26,7 @@ function mostFrequent(ends: readonly string[]): string {
   return [...counts].sort((one, other) => other[1] - one[1])[0]?.[0] ?? '\n';
 }
 
-/** For each line of `after` that was in `before`, its end there. */
+/** The original line ending of each unchanged line in `after`. */
 function keptEnds(before: string[], ends: readonly string[], after: string[]): (string | undefined)[] {
   const kept: (string | undefined)[] = [];
   let [from, to] = [0, 0];

@@ -1,9 +1,9 @@
-// The registry that this cluster follows: what the server answers, and what it means.
+// Response types and helpers for live sync with a remote registry.
 
 import type { ConfigName } from '../api';
 
 interface Removing {
-  /** They wait for another list. */
+  /** Deletions that are pending until the next listing. */
   waiting: number;
   /** An operator must confirm them. */
   unconfirmed: number;
@@ -22,13 +22,13 @@ export interface Status {
   isStale: boolean;
   /** Configs that the remote registry can decrypt are stored as plain text. */
   decrypts?: boolean;
-  /** It has paused, because the other site is another cluster now. */
+  /** Sync is paused because the remote cluster ID changed. */
   isRestored?: boolean;
-  /** Waiting does not help against `error`. */
+  /** `error` is permanent. */
   needsOperator?: boolean;
-  /** Time for which copying has stood still; 0 below five seconds. */
+  /** How long sync has been stalled; 0 below five seconds. */
   standstillMs?: number;
-  /** Services and configs of which applications get something else on the two sides. */
+  /** Services and configs that differ between the registries. */
   differenceCount?: number;
   /** The first of them, each as `what: why`. */
   differences?: string[];
@@ -75,7 +75,7 @@ export interface User {
   who: string;
 }
 
-/** Who still uses the other registry, by service. */
+/** Groups the remaining clients of the remote registry by service. */
 export function byService(users: User[]): { service: string; users: User[] }[] {
   const services = new Map<string, User[]>();
   for (const user of users) services.set(user.service, [...(services.get(user.service) ?? []), user]);

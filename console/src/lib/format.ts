@@ -26,10 +26,10 @@ export const clock = (at: Date): string => `${two(at.getHours())}:${two(at.getMi
 
 const MONTHS = ['Jan', 'Feb', 'Mar', 'Apr', 'May', 'Jun', 'Jul', 'Aug', 'Sep', 'Oct', 'Nov', 'Dec'];
 
-/** A moment of a list: the clock of today, then the day, then the date. */
+/** A compact timestamp for lists. Older timestamps include the day or the date. */
 export const moment = (ms: number, language: string, now = new Date()): string => (ms ? told(new Date(ms), language, now, clock) : '–');
 
-/** The same to the second, which tells versions of one minute from each other. */
+/** A timestamp with seconds, to distinguish versions within one minute. */
 export const exact = (ms: number, language: string, now = new Date()): string =>
   ms ? told(new Date(ms), language, now, at => `${clock(at)}:${two(at.getSeconds())}`) : '–';
 
@@ -46,7 +46,7 @@ function told(at: Date, language: string, now: Date, time: (at: Date) => string)
   return `${day} ${time(at)}`;
 }
 
-/** The whole moment with its zone, for tooltips. */
+/** The full timestamp with its time zone, for tooltips. */
 export const whole = (ms: number): string => (ms ? new Date(ms).toString() : '');
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
@@ -72,7 +72,7 @@ export const tidy = (said: string): string =>
     .replace(/(?<=, found |而不是 )[-.:,[\]{}]+$/, '“$&”')
     .replace(/^[a-z](?=[a-z]*,? )(?<!^r(?=nacos))/, first => first.toUpperCase());
 
-/** The same as a whole sentence, so that another one can follow. */
+/** Formats a server message as a complete sentence. */
 export function sentence(said: string): string {
   const text = tidy(said.trim());
   return text === '' || /[.!?。！？]$/.test(text) ? text : `${text}${/\p{Script=Han}/u.test(text) ? '。' : '.'}`;

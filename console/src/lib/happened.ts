@@ -1,5 +1,4 @@
-// What has happened in a cluster, as far as the user may read it: changes by people, services that have lost their last
-// instance, nodes that were silent, and logins.
+// Cluster events visible to the user: changes, services that lost all instances, unreachable nodes and logins.
 
 import { type AuditRow, type Lost, type Member, type Params, type Silence, get } from '../api';
 import { AI_KINDS } from './ai';
@@ -7,7 +6,7 @@ import { matches } from './rights';
 
 export const ACTIVITY = 'v3/console/rnacos/activity';
 
-/** A loss of the last day; it may have ended. */
+/** A service outage in the last day, possibly resolved. */
 export type Loss = Lost & { endMs?: number; isDismissed?: boolean };
 
 /** Logins of a user from an address, since the node has started. */
@@ -27,7 +26,7 @@ export type Happening = { atMs: number } & (
   | { member: Member; silence: Silence; isBack: boolean; act?: undefined; loss?: undefined; login?: undefined }
 );
 
-/** What people choose from, with the server's kinds of rows that belong to it. */
+/** Filter categories, each with its audit row kinds. */
 export const KINDS = {
   configs: ['config'],
   services: ['service', 'override'],
@@ -44,7 +43,7 @@ export type Kind = keyof typeof KINDS;
 /** The filter for events. Omitted fields match everything. */
 export interface Wanted {
   fromMs?: number;
-  /** The first moment after the period. */
+  /** The exclusive end of the period. */
   toMs?: number;
   /** A part of a name, a user, an address or a reason. */
   part?: string;
@@ -55,14 +54,14 @@ export interface Wanted {
   emergency?: boolean;
 }
 
-/** What the user may see beside the rows of changes. */
+/** Event types other than changes that the user may see. */
 export interface Sees {
   losses: boolean;
   logins: boolean;
   nodes: boolean;
 }
 
-/** Where the next page begins: below a row of the audit log, and before a moment for the other events. */
+/** The pagination cursor: an audit row ID, and a timestamp for other events. */
 export interface Older {
   below: number;
   beforeMs?: number;

@@ -1,4 +1,4 @@
-// An import that the server carries out: what it answers, and what it means.
+// Response types and helpers for server-side imports.
 
 import { pathOf } from './paths';
 
@@ -13,7 +13,7 @@ export interface Job {
   endedMs: number;
   taken: number;
   configs: number;
-  /** 0: the source does not say. */
+  /** 0 if the source does not report it. */
   configsExpected: number;
   leftOut: number;
   differing: number;
@@ -24,22 +24,22 @@ export interface Job {
     items?: { item: string; outcome: Outcome; why: string }[];
     leftOut?: { what: string; why: string; isFailure?: boolean }[];
     onlyInTarget?: { what: string; why: string }[];
-    /** What to know before applications move. `count` may be more than the number of names. */
+    /** Warnings to read before migrating applications. `count` may exceed the number of names. */
     notices?: { topic: string; text: string; count: number; names: string[] }[];
     brokenOff?: string | null;
     differing?: string[] | null;
   };
 }
 
-/** Why nothing at all came from the source; empty if something did. */
+/** The error if nothing could be read from the source; otherwise empty. */
 export const failureOf = (job: Job): string => (job.state !== 'running' && job.taken === 0 && job.report.brokenOff) || '';
 
-/** How much of the configs is read, in percent; `null` if the source does not say how many there are. */
+/** The percentage of configs read; `null` if the total is unknown. */
 export function percentOf({ configs, configsExpected }: Job): number | null {
   return configsExpected > 0 ? Math.min(100, Math.round((configs / configsExpected) * 100)) : null;
 }
 
-/** An item of the report, and what the server says about it. */
+/** A report item with its server message. */
 export interface Row {
   what: string;
   why: string;

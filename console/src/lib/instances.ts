@@ -1,4 +1,4 @@
-// Changing what operators set of an instance. The server keeps it over what the client registers.
+// Operator overrides for instances. They take precedence over the registered values.
 
 import i18next from 'i18next';
 import { type Instance, put } from '../api';
@@ -20,18 +20,18 @@ export async function change(service: ServiceName, { ip, port, clusterName, ephe
 /** An instance and its service, in one. */
 export type Placed = ServiceName & Instance;
 
-/** Has clients call these instances, or not; with `seconds`, not for that long. All with one request. */
+/** Brings instances online or takes them offline in one request. `seconds` limits the time offline. */
 export async function enable(all: Placed[], enabled: boolean, seconds = 0): Promise<void> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
   const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
   if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
 }
 
-/** What names an instance among those of all services. */
+/** An instance ID that is unique across services. */
 export const idOf = (service: ServiceName, { ip, port, clusterName }: Instance): string =>
   [service.namespaceId, service.groupName, service.serviceName, clusterName, ip, port].join('/');
 
-/** Each address once, the first ones by name. */
+/** A truncated list of the distinct addresses. */
 export function named(addresses: string[]): string {
   const all = [...new Set(addresses)].sort();
   const most = 12;

@@ -21,7 +21,7 @@ export interface Entry {
   value: string;
   /** Number of its document, from 0. */
   document: number;
-  /** The way to it within the document. */
+  /** The path within the document. */
   path: (string | number)[];
 }
 
@@ -39,14 +39,14 @@ function flatten(value: unknown, name: string, entry: Omit<Entry, 'value'>, into
   }
 }
 
-/** JSON is read like this too, which keeps long numbers and tells where each value stands. */
+/** JSON uses this parser too, which preserves large numbers and reports value positions. */
 export const documentsOf = (text: string): Document[] => [...parseAllDocuments(text, { logLevel: 'silent', uniqueKeys: false, prettyErrors: false, intAsBigInt: true })];
 
 /** A line of properties with those that continue it. Comments and empty lines have no key. */
 export interface Property {
   text: string;
   key?: string;
-  /** What is before the value. */
+  /** The text before the value. */
   head?: string;
 }
 

@@ -3,5 +3,5 @@
 import type { Lost } from '../api';
 import { matches } from './rights';
 
-/** Those whose name has the text, as in other searches: case is ignored, and `*` represents any text. */
+/** Case-insensitive substring match; `*` is a wildcard. */
 export const lostNamed = (lost: Lost[] | undefined, text: string): Lost[] => (lost ?? []).filter(one => matches(`*${text.trim().toLowerCase()}*`, one.name.toLowerCase()));

@@ -7,7 +7,7 @@ export interface Merged {
   conflicts: number;
 }
 
-/** Lines of a merge: those that are clear, or those of both. */
+/** A merge region: resolved lines or a conflict. */
 interface Part {
   ok?: string[];
   conflict?: { a: string[]; b: string[] };
@@ -37,9 +37,8 @@ interface Change {
 }
 
 /**
- * Takes apart what two people have changed beside each other, such as a host and the port below it: git calls that one
- * conflict. Only if both have replaced lines by as many others: where lines were added or removed, it is not
- * clear which of the others they belong to, and the conflict stays whole.
+ * Splits edits of adjacent lines, such as a host and the port below it, which git treats as one conflict. This requires that
+ * both sides kept the line count; otherwise the alignment is ambiguous and the conflict remains.
  */
 function neighbours({ a, o, b }: Conflict): Part[] {
   const changes = [...changesOf(o, a, true), ...changesOf(o, b, false)].sort((one, other) => one.from - other.from);
@@ -69,7 +68,7 @@ function changesOf(before: string[], after: string[], isMine: boolean): Change[]
 
 export const hasMarks = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);
 
-/** The text with the lines of one of the two at each mark. */
+/** Resolves all conflicts in favour of one side. */
 export function choose(text: string, whose: 'mine' | 'theirs'): string {
   return text.replace(/^<{7} [^\n]*\n([^]*?)^={7}\n([^]*?)^>{7} [^\n]*(\n|$)/gm, (_, theirs: string, mine: string, end: string) => {
     const chosen = whose === 'mine' ? mine : theirs;

@@ -1,11 +1,10 @@
-// Moments as people enter them: a day, and a time of 24 hours. Fields of the browser for a time show AM and PM in some
-// languages.
+// Parses date and 24-hour time input. Native time fields show AM and PM in some locales.
 
 const MINUTE_MS = 60_000;
 
 const two = (value: number): string => String(value).padStart(2, '0');
 
-/** Day (`2026-01-31`) and time (`14:05`) in the zone of the browser; both empty for no moment. */
+/** Date (`2026-01-31`) and time (`14:05`) in the browser's time zone; both empty without a timestamp. */
 export function partsOf(ms: number | undefined): { day: string; time: string } {
   if (!ms) return { day: '', time: '' };
   const at = new Date(ms);

@@ -1,4 +1,4 @@
-// What is set for each namespace beside its name: colour, rules for approvals, syntax check, environment-specific keys.
+// Namespace settings: colour, approval rules, syntax check and environment-specific keys.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ConfigName, get, put } from '../api';
@@ -20,7 +20,7 @@ export interface NamespaceSettings {
   mayDiffer: string[];
   syntax: { mode: SyntaxMode; patterns: { dataId: string; mode: SyntaxMode }[] };
   rules: Rule[];
-  /** What is stored, but cannot be read. */
+  /** Stored settings that cannot be parsed. */
   errors?: string[];
 }
 
@@ -46,7 +46,7 @@ export const syntaxModeOf = ({ syntax }: NamespaceSettings, dataId: string): Syn
 /** While the content has a syntax error, the settings are polled at this interval, ms. */
 const REFUSAL_MS = 10_000;
 
-/** Whether the namespace refuses content for its syntax error. */
+/** Whether the namespace rejects the content because of its syntax error. */
 export function useIsRefused({ namespaceId, dataId }: ConfigName, hasSyntaxError: boolean): boolean {
   const { data } = useQuery({ queryKey: ['namespace settings'], queryFn: readSettings, staleTime: 0, enabled: hasSyntaxError, refetchInterval: REFUSAL_MS });
   return hasSyntaxError && syntaxModeOf(settingsIn(data, namespaceId), dataId) === 'refuse';

@@ -1,4 +1,4 @@
-// Who calls a service, what its instances call themselves, and which configs they read.
+// Service dependencies: callers, called services and configs.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ConfigName, get } from '../api';
@@ -17,13 +17,13 @@ export interface Callers {
   application: string;
   sdk: string;
   count: number;
-  /** Some of them. */
+  /** A sample of their addresses. */
   addresses: string[];
   configs: ConfigName[];
 }
 
 export interface Neighbours {
-  /** All that subscribe, also those that were not looked at. */
+  /** The total number of subscribers, including those that were not inspected. */
   callerCount: number;
   callers: Callers[];
   called: (NamedService & { instances: number; healthy: number })[];
@@ -42,6 +42,6 @@ export const useNeighbours = (service: ServiceName, isWanted = true) =>
     retry: false,
   });
 
-/** What people call these clients: by what they offer, else by their application, else by their address. */
+/** The display name of callers: their services, application or address, in that order of preference. */
 export const callerName = ({ services, application, addresses }: Callers): string =>
   inList([...new Set(services.map(one => one.name))]) || application || addresses[0] || '–';

@@ -1,11 +1,11 @@
-// What the list of services says beside the numbers.
+// Status details for the service list.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ServiceHit, get } from '../api';
 
 export interface Note {
   subscribers: number;
-  /** Since when the first of its failing instances fails. */
+  /** When the first unhealthy instance became unhealthy. */
   failingSinceMs: number | null;
 }
 

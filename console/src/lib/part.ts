@@ -3,7 +3,7 @@
 
 import { type ComponentType, createElement, lazy, useState } from 'react';
 
-/** Between two tries, ms. */
+/** Retry interval, ms. */
 const AGAIN_MS = 1_000;
 
 /** Whether the node serves another version of the console than this page. */
@@ -13,7 +13,7 @@ async function isOther(): Promise<boolean> {
   return response.ok && !!script && !(await response.text()).includes(script);
 }
 
-/** Waits until the node answers. What was typed is kept as a draft, so the page may be loaded again. */
+/** Retries until the node responds. Reloading the page is safe because input is saved as a draft. */
 async function load<Part>(ask: () => Promise<Part>): Promise<Part> {
   for (;;) {
     try {

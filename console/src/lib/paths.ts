@@ -12,7 +12,7 @@ export const servicePath = (namespaceId: string, groupName: string, name: string
 /** Location state of a page that was opened from a search: the editor gets the focus. */
 export const FOUND = 'found';
 
-/** What the address of a page names, if it is the page of a config or a service. */
+/** The config or service that a route refers to, if any. */
 export interface Place {
   kind: 'config' | 'service';
   namespaceId: string;

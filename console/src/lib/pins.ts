@@ -4,14 +4,14 @@ import { HOUR_MS } from './span';
 
 /** Maximum number of pins on an axis. */
 const PINS_MAX = 24;
-/** Room for a pin that says `500+`, px. */
+/** Width of a pin labelled `500+`, px. */
 const PIN_PX = 42;
 
 export interface Pin<Row> {
   fromMs: number;
   toMs: number;
   rows: Row[];
-  /** There are more events than were asked for. */
+  /** The event list was truncated. */
   hasMore: boolean;
 }
 

@@ -26,8 +26,7 @@ export interface Process {
   application: string;
   sdk: string;
   /**
-   * More than 1 if equal processes run at this address: no connection says which process it belongs to, so they are
-   * shown together.
+   * Greater than 1 if identical processes share this address. Their connections are indistinguishable, so they are grouped.
    */
   count: number;
   begunMs: number;

@@ -43,7 +43,7 @@ export function promotedContent(source: Text, target: Text | null, mayDiffer: re
   const [from, to] = [{ text: source.content, entries: ofSource }, { text: target.content, entries: ofTarget }];
   const isKept = new Set(kept);
   const others = keys.filter(key => !isKept.has(key));
-  // The first way leaves the comments of the target, the second the layout of the source. The third writes the text again.
+  // The first strategy preserves the target's comments, the second the source's layout. The third reserializes the content.
   const ways = type === targetType ? [() => patched(type, to, from, others), () => patched(type, from, to, kept), () => rebuilt(type, from, to, kept)] : [];
   const wanted = keys.flatMap(key => ((isKept.has(key) ? ofTarget : ofSource).has(key) ? [key] : []));
   for (const way of ways) {
@@ -108,7 +108,7 @@ function placesIn(type: string, { text, entries }: Side): (key: string) => [numb
 
 const nodeOf = (documents: Document[], entry: Entry | undefined): Node | undefined => entry && (documents[entry.document]?.getIn(entry.path, true) as Node | undefined);
 
-/** As `patched`, also where keys are added or removed. */
+/** Like `patched`, but also handles added and removed keys. */
 function rebuilt(type: string, base: Side, other: Side, keys: string[]): string | null {
   // Numbers of JSON pass through those of JavaScript below.
   if (type !== 'yaml' && (type !== 'json' || /[:,[]\s*-?[\d.]{16}/.test(base.text + other.text))) return null;
@@ -118,7 +118,7 @@ function rebuilt(type: string, base: Side, other: Side, keys: string[]): string 
       const { document, path } = base.entries.get(key) ?? other.entries.get(key)!;
       documents[document]?.setIn(path, nodeOf(givers, other.entries.get(key)));
     }
-    // From the end, since the items of a list move up.
+    // Iterate backwards, because removing a list item shifts the later ones.
     for (const key of keys.filter(one => !other.entries.has(one)).reverse()) {
       const { document, path } = base.entries.get(key)!;
       const isEmpty = (node: unknown): boolean => isCollection(node) && node.items.length === 0;

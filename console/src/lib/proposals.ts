@@ -8,9 +8,9 @@ export const PROPOSALS = 'v3/console/rnacos/proposals';
 export interface Proposed extends ConfigName {
   /** Empty for the stable version. */
   grayName: string;
-  /** Of the content that it was based on; empty if there was none. */
+  /** MD5 of the base content; empty for a new config. */
   oldMd5: string;
-  /** Of the proposed content; empty for a removal. */
+  /** MD5 of the proposed content; empty for a deletion. */
   newMd5: string;
   /** Set for a prompt or a skill. The group is `prompt` or `skill` then, and the data ID its name. */
   resourceRevision?: number;
@@ -39,9 +39,9 @@ export interface Proposal {
   endedBy: string;
   endedMs: number;
   error: string;
-  /** How many others must approve. */
+  /** The number of required approvals. */
   needed: number;
-  /** How many have, and may still publish it. */
+  /** The number of approvals from users who still have write access. */
   given: number;
   isApproved: boolean;
   isOutdated: boolean;
@@ -49,7 +49,7 @@ export interface Proposal {
   canPublish: boolean;
   /** When this revision was made. Missing below feature level 4. */
   revisedMs?: number;
-  /** What blocks it. Only in the response for a single proposal. */
+  /** Problems that block publishing. Only in the response for a single proposal. */
   warnings?: string[];
 }
 
@@ -64,20 +64,20 @@ export interface ProposedText {
   /** `null`: the config is removed. */
   content: string | null;
   type: string | null;
-  /** What is published now; `null`: nothing. */
+  /** The current content; `null` if none is published. */
   live: string | null;
   liveMd5: string;
-  /** What outdated content was based on, if the history still has it. */
+  /** The base content of an outdated proposal, if it is still in the history. */
   base: string | null;
   attributes: Params | null;
-  /** The attributes that get another value; an empty value is none. Nodes of version 0.3 do not send them. */
+  /** Changed attributes; an empty value means unset. Not sent by version 0.3. */
   changedAttributes?: AttributeChange[];
   isOutdated: boolean;
   /** The first one, also if the namespace checks nothing. */
   syntaxError?: string;
   /** The earlier scheduled change of the same config that this one is based on. */
   earlier?: { id: number; content: string | null };
-  /** Of a prompt or a skill: what `content` and `live` list, as data. */
+  /** The structured form of `content` and `live`, for a prompt or skill. */
   resource?: Resource;
   liveResource?: Resource;
 }
@@ -92,7 +92,7 @@ export interface Resource {
   /** Versions by label, with `latest`. */
   labels: Record<string, string>;
   versions: { version: string; state: 'draft' | 'online' | 'offline'; md5: string }[];
-  /** Of the latest version, and of a few that the change concerns. */
+  /** Covers the latest version and a few versions that the change affects. */
   contents: {
     version: string;
     prompt?: { template: string; variables: { name: string; defaultValue: string | null; description: string | null }[] };
@@ -104,7 +104,7 @@ export interface Resource {
 /** The comment with which the console closes a proposal whose contents it has published in an emergency. */
 export const EMERGENCY = 'Its texts were published in an emergency.';
 
-/** The same for a proposal of rules. */
+/** The closing comment for an emergency change of approval rules. */
 export const EMERGENCY_RULES = 'Its rules were set in an emergency.';
 
 /** The last comment of the user who has ended a proposal. */
@@ -147,7 +147,7 @@ const TOLD_MS = 14 * 86_400_000;
 export const waitingFor = (all: readonly Proposal[], user: string | null, read: readonly number[], nowMs: number): Proposal[] =>
   all.filter(one => (one.phase === 'rejected' ? one.author === user && one.endedBy !== user && !isEmergencyPublished(one) && nowMs - one.endedMs < TOLD_MS && !read.includes(one.id) && !successorOf(one, all) : waitsFor(one, user)));
 
-/** What a proposal changes, each once. The configs of an MCP server or agent go by its name. */
+/** The distinct names that a proposal changes. Backing configs use the name of their MCP server or agent. */
 export function namesOf({ configs }: Proposal): string[] {
   const once = new Map(configs.map(one => [JSON.stringify([one.namespaceId, one.subject ?? [one.groupName, one.dataId]]), one]));
   return [...once.values()].map(one => one.subject ?? one.dataId);

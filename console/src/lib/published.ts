@@ -1,12 +1,12 @@
-// What is published under the name of a config, who reads it, and who may change it.
+// Queries for the published versions, listeners and permissions of a config.
 
 import { type Config, type ConfigName, type Rule, type GrayVersion, get } from '../api';
 import { partsOf } from './addresses';
 
-/** The name alone, of something that has more fields. */
+/** Extracts the fields that identify a config. */
 export const nameOf = ({ namespaceId, groupName, dataId }: ConfigName): ConfigName => ({ namespaceId, groupName, dataId });
 
-/** What identifies a gray version on the server. */
+/** The server-side key of a gray version. */
 export type GrayKey = Pick<GrayVersion, 'grayName' | 'grayRule'>;
 
 /** Default priorities of gray versions by address, tag and label, as in Nacos. */
@@ -33,7 +33,7 @@ export async function newest(name: ConfigName, grayName?: string): Promise<Confi
   return (await grayVersionsOf(name)).find(one => one.grayName === grayName) ?? null;
 }
 
-/** What this user may do with a config beside reading it. */
+/** The user's permissions on a config, other than read. */
 export interface ConfigRights {
   write: boolean;
   /** How many others must approve a change. */
@@ -49,7 +49,7 @@ export interface Listener {
   /** Whether it has the latest content of its version, stable or gray. */
   isCurrent: boolean;
   ip: string;
-  /** Of its connection; empty for a client that asks again and again. */
+  /** The connection ID; empty for a polling client. */
   id: string;
   md5: string;
   variant: string;
@@ -67,7 +67,7 @@ export interface Listeners {
   current: number;
   /** How many of them see a gray version. */
   onVariant?: number;
-  /** All of them, unless there are very many. */
+  /** The listeners; truncated if there are very many. */
   clients: Listener[];
   silent: number[];
 }
@@ -104,7 +104,7 @@ export function spreadOf({ listening, current, onVariant = 0, clients }: Listene
 /** The listeners that are assigned to one version. */
 export interface Audience {
   count: number;
-  /** Those that have not fetched it yet. */
+  /** Listeners that have not fetched the version yet. */
   outdated: number;
   /** False if `count` is a lower bound: the server lists only some clients, and counts all gray versions together. */
   isExact: boolean;

@@ -15,15 +15,15 @@ export function recent(user: string | null): string[] {
   }
 }
 
-/** Notes that a page was opened. Only those of configs and services count. */
+/** Records a visit to a config or service page. */
 export function noteOpened(user: string | null, path: string): void {
   if (!placeOf(path)) return;
-  // A tab of the page is the same thing.
+  // All tabs of a page count as one entry.
   const whole = path.split('/').slice(0, 5).join('/');
   const kept = [whole, ...recent(user).filter(one => one !== whole)].slice(0, KEPT);
   try {
     localStorage.setItem(key(user), JSON.stringify(kept));
   } catch {
-    // The store is full or closed: nothing but this list is lost.
+    // Storage is full or disabled; only this list is lost.
   }
 }

@@ -1,4 +1,4 @@
-// What the connections of a client register, subscribe to and listen to.
+// The registrations, subscriptions and config listeners of a client's connections.
 
 import { useQueries, useQuery } from '@tanstack/react-query';
 import { type ConfigName, Refusal, get } from '../api';
@@ -21,7 +21,7 @@ async function ofClient(what: 'publish' | 'subscribe', clientId: string): Promis
   }
 }
 
-/** For each process, what `what` says of its first `most` connections; `undefined` while it is asked. */
+/** Queries `what` for the first `most` connections of each process; `undefined` while loading. */
 export function useRegistered(what: 'publish' | 'subscribe', all: Process[], most = 100): (Registered[] | undefined)[] {
   const ids = all.map(one =>
     one.connections

@@ -1,23 +1,23 @@
-// Another registry, as a form names it, and what the server says about it.
+// Form input and error handling for a remote registry.
 
 /** The field that an error is about; `form` if it is about none. */
 export type About = 'address' | 'login' | 'form';
 
-/** Nothing was reached, or no registry answers there. */
+/** The address is unreachable or is not a registry. */
 const ADDRESS = /is not a URL such as|no server answers at|is a blocked address|in the system trust store|no response(:| within)|response was interrupted|response has more than|does not support this operation|the server answered 404|URL is longer|parameter 'url'/;
-/** The registry has answered, and wants another login. */
+/** The registry rejected the credentials. */
 const LOGIN = /failed to log in as|failed to download a backup|user not found|unknown user|password|token|log ?in|authori[sz]|forbidden|denied|permission|answered 40[13]/i;
 
-/** Which field of the form has to be corrected after the server has said this. */
+/** Maps a server error to the form field that caused it. */
 export function aboutOf(said: string): About {
   if (ADDRESS.test(said)) return 'address';
   return LOGIN.test(said) ? 'login' : 'form';
 }
 
-/** The reason alone, without what comes before it on the way from the other registry. */
+/** The root cause of an error, without its context prefixes. */
 export const plainOf = (said: string): string => said.replace(/^remote registry: /, '').replace(/^.*?Code: \d+, Message: (.*?)[.]?$/s, '$1');
 
-/** Ids that the user has typed, as the server wants them. */
+/** Normalizes the entered IDs for the API. */
 export const idsOf = (typed: string): string =>
   typed
     .split(/[\s,，、;]+/)

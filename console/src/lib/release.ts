@@ -7,7 +7,7 @@ import { type GrayKey, nameOf, newest, ruleOf } from './published';
 
 const RELEASES = 'v3/console/rnacos/releases';
 
-/** How a release is made. Without more than its reason, it is published now. */
+/** Release options. With only a reason, the release is published immediately. */
 export type Route = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
 
 /** The server's response to a release. Below feature level 4, a release has no ID. */
@@ -17,7 +17,7 @@ export interface Released {
   warnings?: string[];
 }
 
-/** Some routes answer with something else, such as `true`. */
+/** Some routes return another type, such as `true`. */
 export const releasedIn = (answer: unknown): Released => (typeof answer === 'object' && answer !== null ? answer : {});
 
 /** Content with its attributes. Those of a gray version include its rule. */
@@ -29,14 +29,14 @@ export interface Version {
 export interface Change extends ConfigName {
   /** The gray version that changes; missing for the stable version. */
   grayName?: string;
-  /** Of the content that must be there; empty if there must be none. */
+  /** The expected MD5; empty if the config must not exist. */
   md5: string;
   before: Version | null;
   /** `null`: it is deleted. */
   after: Version | null;
 }
 
-/** What a publish can say beside its content. The server refuses other fields. */
+/** Attributes that a publish accepts. The server rejects other fields. */
 export const ATTRIBUTES = ['type', 'appName', 'configTags', 'desc', 'use', 'effect', 'schema', 'encryptedDataKey', 'grayType', 'grayRuleExp', 'grayPriority'];
 
 function versionOf(content: string, given: Params, gray: GrayKey | undefined): Version {
@@ -67,14 +67,14 @@ export function grayKeyOf({ grayName, before, after }: Pick<Change, 'grayName' |
   return grayName ? { grayName, grayRule: JSON.stringify({ type: type ?? '', expr: expr ?? grayName, priority }) } : undefined;
 }
 
-/** The same content for some clients only. Description and tags belong to the config, so they stay as they are. */
+/** Converts a change to a gray release. Description and tags belong to the config and are not changed. */
 export function asGray(change: Change, gray: GrayKey): Change {
   const { content, attributes } = change.after!;
   const { desc, configTags } = change.before?.attributes ?? {};
   return { ...change, grayName: gray.grayName, md5: '', after: versionOf(content, { ...attributes, desc, configTags }, gray) };
 }
 
-/** What takes these changes back, to be shown. */
+/** The inverse changes, for display. */
 export const inverse = (changes: readonly Change[]): Change[] =>
   changes.map(one => ({ ...one, before: one.after, after: one.md5 === '' ? null : one.before })).reverse();
 
@@ -100,17 +100,17 @@ const CHANGED_MEANWHILE = 20005;
 export const isConflict = (error: unknown): boolean =>
   error instanceof Refusal && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
 
-/** A change as the server takes it. */
+/** A change in the API's format. */
 export type Step = Params & ConfigName;
 
 export const stepOf = (change: Change): Step => ({ ...change.after?.attributes, ...nameOf(change), grayName: change.grayName, content: change.after?.content, md5: change.md5 });
 
 /** Maximum number of configs in one atomic release. */
 const STEPS_MAX = 1_000;
-/** The same for their contents, 8 MiB: a character takes up to three bytes. */
+/** Maximum content size of one atomic release, 8 MiB. A character takes up to three bytes. */
 const CHARACTERS_MAX = 2_500_000;
 
-/** The steps of a release, as many together as the server takes. */
+/** Splits a release into batches within the server's limits. */
 export function inParts(steps: readonly Step[]): Step[][] {
   const parts: Step[][] = [];
   let size = 0;
@@ -162,7 +162,7 @@ export async function sendChanges(changes: readonly Change[], route: Route): Pro
   return sendSteps(changes.map(stepOf), route);
 }
 
-/** Gives an open proposal other changes, which were based on one of its revisions. */
+/** Replaces the changes of an open proposal, based on a given revision. */
 export const revise = (proposal: number, revision: number, changes: readonly Change[], route: Route): Promise<Released> =>
   postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
 
@@ -173,7 +173,7 @@ export interface Made {
 }
 
 export interface Undone extends Released {
-  /** `keep`: it was changed since the release, and stays as it is. `final`: nothing brings it back, such as a deleted version of a prompt. */
+  /** `keep`: changed after the release, so it is skipped. `final`: irreversible, such as a deleted prompt version. */
   changes: (ConfigName & { grayName?: string; isResource?: boolean; action: 'create' | 'change' | 'remove' | 'keep' | 'final' })[];
 }
 
@@ -198,7 +198,7 @@ export async function undo({ release, changes = [] }: Made, route: Route): Promi
   return undone;
 }
 
-/** Without an id, the contents from before are published again. */
+/** Without a release ID, republish the previous content. */
 async function publishEarlier(changes: readonly Change[], route: Route): Promise<Undone> {
   const back: Change[] = [];
   const listed: Undone['changes'] = [];

@@ -5,14 +5,14 @@ import { merge } from './merge';
 import type { Proposed, ProposedText } from './proposals';
 import type { Change } from './release';
 
-/** The content for the next revision: what was proposed, with what others have published meanwhile. */
+/** The content of the next revision: the proposal merged with changes published since. */
 export function renewed({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
   const proposed = plain(content ?? '');
   if (!isOutdated || live === null) return proposed;
   return merge(proposed, plain(base ?? ''), plain(live), names).text;
 }
 
-/** The changes of a proposal with the content from the editor. What is deleted already is left out. */
+/** The changes of a proposal with the edited content. Configs that are already deleted are omitted. */
 export function changesOf(configs: readonly Proposed[], before: readonly ProposedText[], texts: readonly string[]): Change[] {
   const all = configs.map(({ namespaceId, groupName, dataId, grayName }, at): Change => {
     const { content, type, live, liveMd5, attributes, changedAttributes = [] } = before[at]!;

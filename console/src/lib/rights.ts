@@ -1,4 +1,4 @@
-// What a user may do, so that pages offer nothing else. The server decides by the same rules (crates/domain/src/access).
+// Permission checks for hiding unavailable actions. They mirror the server's (crates/domain/src/access).
 
 import type { Session } from '../api';
 

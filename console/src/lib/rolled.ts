@@ -5,10 +5,8 @@ import type { HistoryRow } from '../api';
 type Row = Pick<HistoryRow, 'id' | 'opType' | 'md5'>;
 
 /**
- * Place of the last version before the published one with the same text, and another one between them; -1: there is none.
- *
- * `formal`: those of the stable version, newest first; the first one is published. The row of an update has the text from before
- * it, so the MD5 of a version is in the next row.
+ * Index of the latest earlier version with the current content and a different version in between; -1 if none. `formal` has the
+ * rows of the stable version, newest first. An update row has the previous content, so a version's MD5 is in the next row.
  */
 export const sameBefore = (formal: Row[], publishedMd5: string | undefined): number =>
   formal.findIndex((_, at) => at > 1 && formal[at - 1]!.opType.trim() === 'U' && formal[at - 1]!.md5 === publishedMd5);

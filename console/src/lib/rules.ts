@@ -1,4 +1,4 @@
-// Rules for approvals as people set them. The server has one for each group of the AI registry; here these are one line.
+// Approval rules as edited in the console. The server has one rule per AI registry group; the console shows them as one line.
 
 import type { Rule } from './proposals';
 
@@ -21,7 +21,7 @@ export function linesOf(rules: readonly Rule[]): Line[] {
   return isWhole ? [...own.filter(one => !isOfAi(one)), { groupName: '', dataId: '', approvals: ofAi[0]!.approvals, isAi: true }] : own;
 }
 
-/** Of two lines for the same configs, the stricter one counts. */
+/** If two lines cover the same configs, the stricter one applies. */
 export function rulesOf(lines: readonly Line[]): Rule[] {
   const rules = new Map<string, Rule>();
   for (const { groupName, dataId, approvals, isAi } of lines) {
@@ -37,25 +37,25 @@ export const strictest = (rules: readonly Rule[]): number => Math.max(0, ...rule
 
 export const isForAll = ({ groupName, dataId, isAi }: Line): boolean => !isAi && /^\**$/.test(groupName.trim() + dataId.trim());
 
-/** Whether others must approve these rules, as the server decides it: each present rule must stay, and ask for no less. */
+/** Whether any current rule is removed or relaxed, which requires approval. Mirrors the server's check. */
 export const lowers = (present: readonly Rule[], wanted: readonly Rule[]): boolean =>
   present.some(one => one.approvals > 0 && !wanted.some(other => other.groupName === one.groupName && other.dataId === one.dataId && other.approvals >= one.approvals));
 
-/** Who can approve changes in a namespace. Only administrators get this. */
+/** A preview of the effects of approval rules. Only available to administrators. */
 export interface Outlook {
-  /** The present ones. */
+  /** The current rules. */
   rules: Rule[];
-  /** For each rule that was asked about, the first 100 users who may write all that it covers. */
+  /** For each requested rule, the first 100 users with write access to its whole scope. */
   approvers: string[][];
   administrators: string[];
   /** Groups that a rule must name, and none does. */
   leftOpen: string[];
   warnings: string[];
-  /** Those that have published by themselves within 30 days. */
+  /** API clients that published directly in the last 30 days. */
   programs: Record<string, number>;
 }
 
-/** Who could approve what a line covers. `rules` are those that the outlook is about. */
+/** The eligible approvers for a line. `rules` are the previewed rules. */
 export function approversOf(line: Line, rules: readonly Rule[], outlook: Outlook): string[] {
   const lists = rulesOf([line]).map(one => outlook.approvers[rules.findIndex(other => other.groupName === one.groupName && other.dataId === one.dataId)] ?? []);
   return lists.reduce((all, list) => all.filter(name => list.includes(name)), lists[0] ?? []);

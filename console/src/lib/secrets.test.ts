@@ -231,7 +231,7 @@ test('the time grows with the length, also for texts that are made to be slow', 
   for (const unit of [...units, ...Array.from({ length: 20 }, () => `pwd${pick(PIECES)}${pick(PIECES)}${pick(PIECES)}`)]) {
     const type = pick(Object.keys(TEXTS));
     const [short, long] = [10_000, 160_000].map(length => cost(`secrets: ${unit.repeat(length / unit.length)}\n${unit.repeat(length / unit.length)}`, type)) as [number, number];
-    // Sixteen times the length; a square would take 256 times as long.
+    // Sixteen times the length; quadratic time would take 256 times as long.
     expect(long, `${type}: ${JSON.stringify(unit)}`).toBeLessThan(Math.max(short, 5) * 60);
   }
 });

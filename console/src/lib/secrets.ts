@@ -53,7 +53,7 @@ export const masked = (text: string, type?: string): string => withMasks(text, s
 /** The value of a key to show. Under a harmless key it may still hold a password, as an address does. */
 export const maskedValue = (key: string, value: string): string => (isSecret(key, value) ? MASK : masked(value));
 
-/** What a search has found in a config. */
+/** A search match in a config. */
 interface Hit {
   line: { number: number; text: string } | null;
   /** Missing if it is too large. */
@@ -61,7 +61,7 @@ interface Hit {
   type: string;
 }
 
-/** The line of a search hit to show, masked as in the editor. Only the whole text tells what belongs to a password. */
+/** The matching line, masked as in the editor. Detecting secrets requires the full content. */
 export function maskedLine({ line, content, type }: Hit): string {
   if (!line) return '';
   if (!content) return MASK;

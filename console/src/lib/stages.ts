@@ -8,7 +8,7 @@ const ORDER = [/^(dev|develop|development|开发)/i, /^(test|testing|qa|sit|uat|
 
 const rank = ({ namespace, namespaceShowName }: Namespace): number => ORDER.findIndex(one => one.test(namespace) || one.test(namespaceShowName));
 
-/** More columns cannot be read. */
+/** More columns would be unreadable. */
 const SHOWN = 5;
 
 /** Namespaces that are named like environments; if there are none, all. */
@@ -17,7 +17,7 @@ export function guessStages(all: Namespace[]): string[] {
   return (named.length > 1 ? named : all).slice(0, SHOWN).map(one => one.namespace);
 }
 
-/** The server compares no more namespaces at once. */
+/** The maximum number of namespaces that the server compares. */
 export const STAGES_MAX = 12;
 
 export interface Cell {

@@ -32,7 +32,7 @@ const subscribe = (listener: () => void): (() => void) => {
   return () => listeners.delete(listener);
 };
 
-/** What was chosen; the page has more than one place that shows it. */
+/** The selected theme, shared by all components that show it. */
 export const useTheme = (): Theme => useSyncExternalStore(subscribe, theme);
 
 /** `light` or `dark`, for what is drawn with colours that CSS does not reach. */

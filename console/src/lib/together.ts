@@ -1,11 +1,11 @@
 // Forms whose values another user may have changed since they were shown.
 
-/** What was typed; a field that was left alone keeps its newest value. */
+/** The entered value, or the latest server value if the field was not edited. */
 export const field = <Value,>(shown: Value, typed: Value, now: Value): Value => (typed === shown ? now : typed);
 
 type Metadata = Record<string, string>;
 
-/** As `field`, for each name. */
+/** Applies `field` to each metadata key. */
 export function metadata(shown: Metadata, typed: Metadata, now: Metadata): Metadata {
   const names = new Set([...Object.keys(now), ...Object.keys(typed)]);
   const values = [...names].map(name => [name, field(shown[name], typed[name], now[name])] as const);

@@ -1,5 +1,5 @@
-// Contents of the history. As in Nacos, the row of an update has the content from before that update, beside the message and the
-// author of the new one. People look for the content that was published with a message, so it is found here.
+// Loads the content of history versions. As in Nacos, an update row has the previous content, but the new message and author.
+// This module finds the content that was published with the message.
 
 import { type Config, type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../api';
 import { attributesOf } from './attributes';

@@ -1,4 +1,4 @@
-// What the user types into the palette: a text to find, perhaps after a word that says what to do with it.
+// Parses command palette input: an optional action verb and a search text.
 
 import type { Namespace } from '../api';
 import { matches } from './rights';
@@ -25,7 +25,7 @@ const wordsIn = (text: string): string[] => text.toLowerCase().split(/\s+/).filt
 /** Whether each word of the text is a part of one of the names. `*` represents any text. */
 export const hasWords = (text: string, names: string[]): boolean => wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
 
-/** Whether each word of the text begins one of these. Chinese has no spaces, so there it may stand anywhere. */
+/** Whether each word is a prefix of one of these words. Chinese has no spaces, so it matches at any position. */
 export const beginsWords = (text: string, known: string): boolean =>
   wordsIn(text).every(word => wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))));
 

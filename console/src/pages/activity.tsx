@@ -31,7 +31,7 @@ export function Activity() {
     queryKey: ['activity', range, moments, about, from],
     queryFn: () => happened(wanted(), sees, SIZE, from),
     placeholderData: keepPreviousData,
-    // A search that has read many rows for few matches is too expensive to repeat by itself.
+    // Do not poll a search that scans many rows for few matches.
     refetchInterval: ({ state: { data } }) => !from && !(data?.older && !data.hasMore) && 15_000,
   });
   const load = useLoad(about.kind === 'logins' ? undefined : range, about);

@@ -16,7 +16,7 @@ interface Backups {
   last: { goodMs: number; bytes: number; failures: number; failure: string };
 }
 
-/** A backup to take away, and those that the node makes by itself. */
+/** Backup download and the status of scheduled backups. */
 export function Backups() {
   const { t } = useTranslation();
   const [users, setUsers] = useState(true);

@@ -15,7 +15,7 @@ import { UnreachableNodes } from './clients/silent';
 import { configPath } from './configs';
 import { servicePath } from './services';
 
-/** One connected application: what it offers, calls and reads. */
+/** One connected application: its instances, subscriptions and configs. */
 export function ClientPage() {
   const { t } = useTranslation();
   const { id = '' } = useParams();

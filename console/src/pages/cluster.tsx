@@ -18,7 +18,7 @@ const Chart = part(() => import('../ui/chart'), 'Chart');
 export const useMembers = (enabled = true) =>
   useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
 
-/** What an operator must do by a date, in the words of the nodes. */
+/** Notices from the nodes that require operator action by a deadline. */
 export function Notices({ members }: { members: Member[] }) {
   const sentences = [...new Set(members.flatMap(one => one.notices))];
   return sentences.map(sentence => (
@@ -144,16 +144,16 @@ export function Cluster() {
   );
 }
 
-/** From this part of a limit on, the nodes warn. */
+/** The fraction of a limit at which nodes warn. */
 const LOW_FROM = 0.8;
 
-/** What the server charges for an instance without metadata (docs/operations/capacity.md). */
+/** The memory accounted for an instance without metadata (docs/operations/capacity.md). */
 const INSTANCE_BYTES = 480;
 
 /** How much of each limit the nodes use. */
 function Capacity({ members }: { members: Member[] }) {
   const { t } = useTranslation();
-  // Behind a proxy, a node of an older version may answer, which has no such field.
+  // Behind a proxy, the response may come from an older node that omits this field.
   const reporting = members.filter(one => one.shares?.length > 0);
   if (reporting.length === 0) return null;
   const limits: [of: string, name: string][] = [
@@ -222,7 +222,7 @@ export interface Point {
   http: number;
   grpc: number;
   pushes: number;
-  /** Nodes of older versions do not say it. */
+  /** Not reported by older nodes. */
   errors?: number;
   changes: number;
   cpu: number;

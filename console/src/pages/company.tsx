@@ -6,7 +6,7 @@ import { useLocation, useNavigate } from 'react-router';
 import { base } from '../api';
 import { useSessionQuery } from '../session';
 
-/** Above the login form: why SSO and LDAP accounts may not work now. */
+/** Warns above the login form that SSO or LDAP is unavailable. */
 export function SilentCompany() {
   const { t } = useTranslation();
   const { data } = useSessionQuery();
@@ -18,7 +18,7 @@ export function SilentCompany() {
   );
 }
 
-/** What the server says of a login at the provider, by the word in the address of the page. */
+/** Messages for SSO login results, keyed by the code in the URL. */
 function useOutcome(word: string | null): string {
   const { t } = useTranslation();
   switch (word) {
@@ -44,15 +44,14 @@ function useOutcome(word: string | null): string {
 }
 
 /**
- * The outcome of a login at the provider, from the address with which the page was loaded. It is kept here, because the login page may
- * be drawn again before the user has read it.
+ * The SSO login result from the initial URL. Stored here because the login page may remount before the user has read it.
  */
 let said = new URLSearchParams(location.hash.split('?')[1]).get('login');
-/** Later a login page has another reason, ms after loading. */
+/** The result expires this long after the page loads, ms. */
 const SAID_MS = 600_000;
 setTimeout(() => (said = null), SAID_MS);
 
-/** What became of the last login, and how to end the one at the provider after a logout here. */
+/** Shows the last SSO login result, and offers to log out of the identity provider. */
 export function Outcome() {
   const { t } = useTranslation();
   const { data } = useSessionQuery();
@@ -79,8 +78,8 @@ export function Outcome() {
 }
 
 /**
- * The way to the identity provider, and the form for names and passwords. Where people use the provider, the form is only
- * for administrators, and hidden at first. With `keepsPage`, the login opens a tab of its own.
+ * The SSO button and the password form. With SSO, the form is only for administrators and initially hidden. With `keepsPage`,
+ * the login opens in a new tab.
  */
 export function Ways({ keepsPage = false, children }: { keepsPage?: boolean; children: ReactNode }) {
   const { t } = useTranslation();

@@ -46,7 +46,7 @@ export function NamespaceFilter({ kind, onChoose }: { kind?: Kind; onChoose?: (i
   );
 }
 
-/** Lists leave out the configs that store MCP servers and agents, unless this is ticked. */
+/** A checkbox that includes the backing configs of MCP servers and agents in a list. */
 export function AiFilter() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();
@@ -58,7 +58,7 @@ export function AiFilter() {
   );
 }
 
-/** Looking for passwords reads the whole content, so it is not repeated for each tick in the list. */
+/** Masking scans the whole content, so it is not repeated when the selection changes. */
 const FoundLine = ({ hit, part }: { hit: ConfigHit; part: string }) => <Marked text={useMemo(() => maskedLine(hit), [hit])} part={part} />;
 
 type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
@@ -66,7 +66,7 @@ type Asked = 'new' | 'import' | 'copy' | 'delete' | null;
 /** Opens with the namespace that was last selected here, unless the link has filters of its own. */
 export function Configs() {
   const { search } = useLocation();
-  // Filters replace the address. Clearing the last one must not bring the namespace back.
+  // Filters replace the URL. Clearing the last one must not restore the remembered namespace.
   const isOpened = useNavigationType() !== NavigationType.Replace && search === '';
   const [last, remember] = useLastNamespace();
   const { isPending } = useNamespaces();

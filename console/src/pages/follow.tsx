@@ -39,7 +39,7 @@ function Intro() {
 
 type Action = 'pause' | 'resume' | 'confirm' | 'dismiss';
 
-/** Has the server do some things, one after the other, and shows what has changed. */
+/** Sends actions sequentially, then refreshes the status. */
 function useTurn(): (...actions: Action[]) => void {
   const attempt = useAttempt();
   const refresh = useRefresh();
@@ -131,7 +131,7 @@ function Facts({ status }: { status: Status }) {
   );
 }
 
-/** What sync never copies. An operator must migrate it before the remote registry is shut down. */
+/** Items excluded from sync. An operator must migrate them before the remote registry is shut down. */
 function LeftOut({ all }: { all: string[] }) {
   const { t } = useTranslation();
   if (all.length === 0) return null;
@@ -143,7 +143,7 @@ function LeftOut({ all }: { all: string[] }) {
   );
 }
 
-/** What needs an operator. */
+/** Problems that require operator action. */
 function Problems({ status }: { status: Status }) {
   const { t } = useTranslation();
   const turn = useTurn();

@@ -1,4 +1,4 @@
-// Takes over what another registry holds. The server reads it; docs/guides/import.md has the same as a command.
+// Server-side import from another registry. See docs/guides/import.md for the equivalent command.
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -47,9 +47,9 @@ export function Import() {
   const query = useJob();
   const [choices, setChoices] = useState(NOTHING);
   const [busy, setBusy] = useState(false);
-  /** What the server has refused at once. */
+  /** The error from starting the job. */
   const [refused, setRefused] = useState('');
-  /** The job that was begun with the present choices, by its start. */
+  /** The start time of the job that used the current options. */
   const [mine, setMine] = useState(0);
   const form = useRef<HTMLFormElement>(null);
 

@@ -1,4 +1,4 @@
-// Before anything else: the login, and the first administrator.
+// The login and initial setup pages.
 
 import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -92,7 +92,7 @@ export function Login() {
   );
 }
 
-/** Above the page, which stays as it is: the session has ended, and work continues after the login. */
+/** A login dialog for an expired session. The page below keeps its state. */
 export function LoginAgain({ user }: { user: string | null }) {
   const { t } = useTranslation();
   return (

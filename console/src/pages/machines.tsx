@@ -32,7 +32,7 @@ export function Machines() {
   const bringOnline = useBringOnline();
   const notify = useNotify();
   const address = filter('address');
-  /** Only what was taken offline, of all machines or of some. */
+  /** Lists only offline instances, with or without an address filter. */
   const onlyOut = filter('state') === 'out';
   const query = useQuery({
     queryKey: ['machines', address, onlyOut],

@@ -4,7 +4,7 @@ import { Head, Tabs } from '../ui/parts';
 import { Following } from './follow';
 import { Import } from './import';
 
-/** The ways from another registry to this cluster. */
+/** The migration page: import and live sync. */
 export function Migration() {
   const { t } = useTranslation();
   const { tab } = useParams();

@@ -3,7 +3,7 @@ import type { Session } from '../api';
 import { inList } from '../lib/punctuation';
 import { Head } from '../ui/parts';
 
-/** What a user without any role sees in place of pages that would all be empty. */
+/** The page for a user without any role. */
 export function Outsider({ user, outsider }: { user: string; outsider: NonNullable<Session['outsider']> }) {
   const { t } = useTranslation();
   return (

@@ -120,7 +120,7 @@ export function Overview() {
   );
 }
 
-/** Pages for upkeep, which the menu has only as tabs. */
+/** Links to administration pages, which the menu has only as tabs. */
 function Shortcuts() {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
@@ -200,7 +200,7 @@ function Newest({ configs }: { configs: UseQueryResult<Page<ConfigHit>> }) {
   );
 }
 
-/** What people did last. Configs that came by an import of old data have no row there, so they are shown instead. */
+/** Recent changes. Imported configs have no audit rows, so the configs themselves are the fallback. */
 function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['activity', 'newest'], queryFn: () => get<{ items: AuditRow[] }>(ACTIVITY, { pageSize: 10 }), refetchInterval: 10_000, retry: false });

@@ -109,7 +109,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
   // Instances of a remote registry are listed separately, after those of this cluster.
   const places = [...new Map(shown.map(one => [placeOf(one), { site: one.site ?? '', cluster: one.clusterName }]))].sort(([one], [other]) => (one < other ? -1 : 1));
   const id = (one: Instance): string => idOf(service, one);
-  // By their ids: the list is read again while the dialog is open.
+  // Stored as IDs, because the list is refetched while the dialog is open.
   const taken = new Set(taking?.map(id));
   const staying = all.filter(one => receivesTraffic(one) && !taken.has(id(one))).length;
   // Below the protection threshold, callers get unhealthy instances too.

@@ -1,4 +1,4 @@
-// What each user sets: language and spacing in this browser, and the own password.
+// User settings: language, row spacing and password.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';

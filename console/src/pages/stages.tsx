@@ -1,4 +1,4 @@
-// A row per config, a column per namespace: what differs between environments, and promotion from one to another.
+// Compares configs across namespaces and promotes them. Each config is a row, each namespace a column.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
@@ -25,7 +25,7 @@ export function Stages() {
   const named = filter('stages') ? [...new Set(filter('stages').split(','))] : guessStages(readable);
   // An address from a colleague may name a namespace that this user cannot read.
   const stages = named.filter(id => readable.some(one => one.namespace === id)).slice(0, STAGES_MAX);
-  // An empty list would bring the guess back.
+  // An empty list would restore the default namespaces.
   const toggle = (id: string): void => setFilters({ stages: (stages.includes(id) ? stages.filter(one => one !== id) : [...stages, id]).join(',') || ',', show: '' });
   return (
     <>
@@ -64,7 +64,7 @@ function Compared({ stages }: { stages: string[] }) {
     queryFn: () => findStages({ ...search, withText: true, pageNo: filter('page') || 1, pageSize: SIZE }),
     placeholderData: keepPreviousData,
   });
-  /** Ticks count for one way only. They stay when the list shows other configs. */
+  /** The selection applies to one source and target. It is kept across filters and pages. */
   const way = `${from} ${to}`;
   const [ticks, setTicks] = useState({ way, rows: new Map<string, Row>() });
   const chosen = ticks.way === way ? ticks.rows : new Map<string, Row>();
@@ -76,7 +76,7 @@ function Compared({ stages }: { stages: string[] }) {
     }
     setTicks({ way, rows: now });
   };
-  /** All that the list has, also on its other pages. */
+  /** All matching configs, across pages. */
   const chooseAll = async (): Promise<void> => {
     const { totalCount, pageItems } = query.data!.configs;
     const all = totalCount > pageItems.length ? (await findStages({ ...search, pageNo: 1, pageSize: totalCount })).configs.pageItems : pageItems;
@@ -92,7 +92,7 @@ function Compared({ stages }: { stages: string[] }) {
     { name: 'same', text: t('Identical'), count: counts?.same },
     ...(counts?.unknown || state === 'unknown' ? [{ name: 'unknown', text: t('No access'), count: counts?.unknown }] : []),
   ];
-  // Choosing the other end turns the way round.
+  // Selecting the opposite namespace swaps source and target.
   const pick = (label: string, value: string, change: (id: string, now: { from: string; to: string }) => Record<string, string>) => (
     <label className="pick">
       <span className="second nowrap">{label}</span>

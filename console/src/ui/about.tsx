@@ -16,14 +16,14 @@ export const WhenCell = ({ ms }: { ms: number }) => (
   </td>
 );
 
-/** Who has made a change. Empty for a client without a login. */
+/** The author of a change. Empty for an unauthenticated client. */
 export function useWho(row: AuditRow): string {
   const { t } = useTranslation();
   if (!isByServer(row)) return row.user;
   return row.action === 'proposal.publish' ? t('Server (scheduled)') : t('Server');
 }
 
-/** Phones have no room for it, and name the user below the target. */
+/** Hidden on phones, which show the user below the target. */
 export const WhoCell = ({ who, address }: { who: string; address: string }) => (
   <td className="no-phone second">
     {who || '–'}
@@ -47,7 +47,7 @@ export function useAbout(row: AuditRow): { target: Target; about: ReactNode[] } 
   return { target, about: [place, target.groupName, ...notes].filter(Boolean) };
 }
 
-/** The mark of a change that has gone round a rule for approvals. */
+/** Marks a change that bypassed an approval rule. */
 export function EmergencyMark({ row }: { row: AuditRow }) {
   const { t } = useTranslation();
   return row.isEmergency && <span className="tag emergency">{t('Emergency')}</span>;

@@ -1,4 +1,4 @@
-// Work that no dialog waits for, such as a download. When it fails, the page says why and offers to try again.
+// Background actions, such as downloads. On failure, the page shows the error and offers a retry.
 
 import { createContext, useContext, useState } from 'react';
 import { useTranslation } from 'react-i18next';

@@ -14,15 +14,15 @@ export interface LaneOf {
 
 export interface Mark {
   atMs: number;
-  /** In the mark. */
+  /** The label inside the mark. */
   many: string;
-  /** What happened, in words. */
+  /** The event description. */
   text: string;
   to: string;
   isBad: boolean;
 }
 
-/** `marksFor`: as many marks as an axis of this width has room for. */
+/** `marksFor`: returns the marks that fit an axis of the given width. */
 export function Axis({ span, lanes, marksFor, count }: { span: Span; lanes: LaneOf[]; marksFor: (widthPx: number) => Mark[]; count: string }) {
   const { t } = useTranslation();
   const room = useRef<HTMLDivElement>(null);

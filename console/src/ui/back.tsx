@@ -1,4 +1,4 @@
-// Takes a change of a config back, from wherever it is named: shows first what that does.
+// The dialog that previews and rolls back a config change.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -12,11 +12,11 @@ import { useNamespaceName } from './namespace';
 import { Dialog } from './parts';
 import { Release } from './release';
 
-/** `atMs`: the change at this moment, as the audit names it; else the last one. */
+/** `atMs`: the audit timestamp of the change; defaults to the latest change. */
 export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
-  // What was read stays as it is until the server refuses it.
+  // Refetch only after the server rejects the rollback.
   const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => wayBack(name, atMs), staleTime: 'static', gcTime: 0 });
   const way = query.data;
   const facts = { name: name.dataId, place };

@@ -2,7 +2,7 @@ import { Component, type ReactNode } from 'react';
 import { Failed } from './loaded';
 
 interface Props {
-  /** The page: another one has not failed yet. */
+  /** The current path. Navigation resets the error. */
   at: string;
   children: ReactNode;
 }

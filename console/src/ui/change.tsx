@@ -37,7 +37,7 @@ function searchFor(rows: HistoryRow[], at: number): string {
   return new URLSearchParams({ ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }), ...(before ? { one: before.id, other: id } : { one: id }) }).toString();
 }
 
-/** The row of the history with the same moment has the content from before; the version has the one from after. */
+/** The history row with this timestamp has the old content; the version has the new content. */
 async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
   const at = pageItems.findIndex(one => one.modifyTime === atMs && one.publishType !== 'gray');

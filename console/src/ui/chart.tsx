@@ -15,11 +15,11 @@ const STROKES = ['--text-2', '--link', '--good', '--warn-fill', '--bad-fill'];
 /** Name of the colour of a line; the same place has the same colour in all charts. */
 const strokeOf = (at: number): string => STROKES[at % STROKES.length]!;
 
-/** Lines over one time axis; the pointer shows the same moment in all charts of a page. */
+/** A time series chart. The cursor is synchronized across all charts on a page. */
 export function Chart({ title, times, series, format = short }: { title: string; times: number[]; series: Series[]; format?: (value: number) => string }) {
   const place = useRef<HTMLDivElement>(null);
   const theme = useShownTheme();
-  /** The moment under the pointer; `null`: the newest one. */
+  /** The time under the cursor; `null` for the latest. */
   const [at, setAt] = useState<number | null>(null);
   useEffect(() => {
     const parent = place.current!;
@@ -50,7 +50,7 @@ export function Chart({ title, times, series, format = short }: { title: string;
     };
   }, [times, series, format, theme]);
   const shown = at !== null && at < times.length ? at : null;
-  // Nodes do not report at the same moment, so each has a newest value of its own.
+  // Nodes report at different times, so each has its own latest value.
   const values = series.map(one => (shown === null ? one.values.findLast(value => value !== null) : one.values[shown]) ?? null);
   const known = values.filter(value => value !== null);
   const sum = known.length ? format(known.reduce((sum, value) => sum + value, 0)) : '–';

@@ -1,4 +1,4 @@
-/** A heading, and the classes of its cell. `hidden`: only for those who hear the page. */
+/** A heading, and the classes of its cell. `hidden`: for screen readers only. */
 type Column = string | [name: string, className: string];
 
 /** The headings of a table. */

@@ -1,7 +1,7 @@
 import { type MouseEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 
-/** Without TLS, browsers give their clipboard only to pages of the same computer. The older way works everywhere. */
+/** The Clipboard API requires TLS or localhost. The legacy fallback works everywhere. */
 async function copy(text: string, beside: Element): Promise<void> {
   if (isSecureContext) return navigator.clipboard.writeText(text);
   const field = document.createElement('textarea');

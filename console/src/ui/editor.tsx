@@ -159,16 +159,16 @@ function useChange(onChange: ((read: Read) => void) | undefined, onPause: () => 
 
 export interface EditorProps {
   text: string;
-  /** Grows when the page changes the text, for example to format it. What is typed is here already. */
+  /** Incremented when the page replaces the text, for example to format it, but not on typing. */
   edition?: number;
-  /** Grows when a draft is published or discarded, which masks all passwords again. */
+  /** Incremented when a draft is published or discarded, which masks all passwords again. */
   round?: number;
   type: string;
   label: string;
   issue?: SyntaxIssue | null;
   /** Focuses the editor when it opens. */
   autoFocus?: boolean;
-  /** Without it, the text can only be read. */
+  /** If omitted, the editor is read-only. */
   onChange?: (read: Read) => void;
 }
 
@@ -177,7 +177,7 @@ export function Editor({ text, edition = 0, round = 0, type, label, issue, autoF
   const view = useRef<EditorView | null>(null);
   const phrases = usePhrases();
   const canChange = onChange !== undefined;
-  // Not for each typed text: the line above the editor would come and go, and move what one is typing.
+  // Not recomputed on typing: toggling the bar above the editor would shift the text.
   // eslint-disable-next-line react-hooks/exhaustive-deps
   const scanned = useMemo(() => ({ text, spans: secretsIn(text, type) }), [edition, type]);
   const [isShown, show] = useShown(`${round} ${label}`);
@@ -194,11 +194,11 @@ export function Editor({ text, edition = 0, round = 0, type, label, issue, autoF
   useEffect(() => {
     const made = new EditorView({
       parent: place.current!,
-      // In another language, it continues with what is typed.
+      // A language change preserves the input.
       doc: view.current?.state.doc ?? text,
       extensions: [phrases, canChange ? writable(type, label, change) : readable(type, label)],
     });
-    // Who has opened something above it meanwhile types there.
+    // Do not steal the focus from a dialog that opened in the meantime.
     if (autoFocus && !view.current && !document.querySelector('[role=dialog]')) made.focus();
     view.current = made;
     return () => made.destroy();
@@ -229,7 +229,7 @@ export function Editor({ text, edition = 0, round = 0, type, label, issue, autoF
 export interface DiffProps {
   before: string;
   after: string;
-  /** Grows when the page changes the second text. */
+  /** Incremented when the page replaces the second text. */
   edition?: number;
   type: string;
   labels: [string, string];
@@ -272,7 +272,7 @@ export function Diff({ before, after, edition = 0, type, labels, onChange }: Dif
     return [ofOlder, ofNewer];
   };
   const onKey = (read: Read): void => {
-    // In one column, a key can bring up a removed line whose password is not replaced yet.
+    // In the unified view, a keystroke can reveal a removed line whose password is not masked yet.
     if (!isShown && compared.masks[0].length > 0) place.current!.classList.add('is-typing');
     onChange?.(read);
   };

@@ -35,7 +35,7 @@ function newestOf(all: Happening[]): Set<number> {
   return new Set(seen.values());
 }
 
-/** `withEffect`: a column says whom an event has reached, which costs requests. Events other than changes need it. */
+/** `withEffect`: adds the Impact column, which takes extra requests. Required for events other than changes. */
 export function Events({ all, caption, withEffect = false }: { all: Happening[]; caption: string; withEffect?: boolean }) {
   const { t } = useTranslation();
   const [asked, setAsked] = useState<Asked>(null);
@@ -106,7 +106,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
   );
 }
 
-/** Who has the content that was published at this moment; `null`: it is not the published one any more. */
+/** The listeners of the version published at this time; `null` if it was superseded. */
 async function arrivalOf(name: ConfigName, atMs: number): Promise<{ listening: number; current: number } | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: PAGE_SIZE });
   const last = pageItems.find(one => one.publishType !== 'gray');

@@ -1,4 +1,4 @@
-// What is around every page: the menu, the palette, and messages that concern the whole page.
+// The page layout: menu, command palette and page-level notices.
 
 import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -21,17 +21,17 @@ import { Warning } from './warnings';
 
 const loadPalette = () => import('./palette');
 const Palette = part(loadPalette, 'Palette');
-/** When the first page is there, the palette is loaded, so that it opens at once, ms. */
+/** Delay before the command palette is prefetched, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
 /** Menu entries in the bottom bar of a phone. */
 const THUMB = 3;
 
-/** A key goes into the text of these. Boxes to tick and buttons take none. */
+/** Elements that accept text input, unlike checkboxes and buttons. */
 const isWrittenIn = (at: HTMLElement): boolean =>
   at.isContentEditable || at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
 
-/** The page in the address. The router still has the previous one while the next one loads. */
+/** The path in the URL. The router still has the previous one while the next page loads. */
 const pathNow = (): string => location.hash.split('?')[0]!;
 
 export function Frame({ children }: { children: ReactNode }) {
@@ -93,7 +93,7 @@ export function Frame({ children }: { children: ReactNode }) {
           className="skip"
           href="#main"
           onClick={event => {
-            // The address belongs to the pages.
+            // The URL hash is reserved for routing.
             event.preventDefault();
             main.current?.focus();
           }}
@@ -188,7 +188,7 @@ function Search({ onClose }: { onClose: () => void }) {
   );
 }
 
-/** Shown while the node that has sent the page does not answer. */
+/** Shown while the serving node is unreachable. */
 function Silence() {
   const { t } = useTranslation();
   const session = useSession();
@@ -203,7 +203,7 @@ function Silence() {
   );
 }
 
-/** Who is logged in, and how the console looks: below the navigation, and on a phone under "More". */
+/** Account and appearance controls: below the navigation, or under "More" on a phone. */
 function Own() {
   const { t, i18n } = useTranslation();
   const session = useSession();

@@ -20,7 +20,7 @@ const NAMED_MAX = 3;
 /** Maximum number of recent changes that are counted. */
 const CHANGES_MAX = 500;
 
-/** What `Load` shows of a range; nothing is asked without one. Only administrators get the load of the nodes. */
+/** Fetches the data for `Load`; disabled without a range. Only administrators get node metrics. */
 export function useLoad(range: Range | undefined, about: Wanted) {
   const { isAdministrator } = useSession();
   const sees = { losses: useRights().any('r', 'naming'), logins: false, nodes: false };

@@ -5,7 +5,7 @@ import { Refusal } from '../api';
 import { clock } from '../lib/format';
 import { punct } from '../lib/punctuation';
 
-/** What a page shows while its data come, when they do not come, and when there are none. */
+/** Loading, error and empty states. */
 export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>; empty?: (data: T) => ReactNode; children: (data: T) => ReactNode }) {
   const { t } = useTranslation();
   const { data, error } = query;
@@ -31,7 +31,7 @@ export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>
   );
 }
 
-/** Shown after a moment only: most answers are there before. */
+/** Shown after a delay, to avoid flicker on fast responses. */
 function Bones({ label }: { label: string }) {
   return (
     <div className="wait pad stack" role="status" aria-label={label}>
@@ -42,7 +42,7 @@ function Bones({ label }: { label: string }) {
   );
 }
 
-/** For a part of a page that is not there, or is old: one line that says so. */
+/** A one-line notice for a section with missing or stale data. */
 export function Missing({ query, children }: { query: UseQueryResult<unknown>; children: ReactNode }) {
   const { t } = useTranslation();
   if (!query.error) return null;

@@ -12,7 +12,7 @@ import { useAttempt } from './attempt';
 import { NamespaceName } from './namespace';
 import { FormDialog } from './parts';
 
-/** The next one who logs in begins on the first page: this one may be closed to them. */
+/** The next user starts on the overview, because they may not have access to this page. */
 async function logOut(user: string): Promise<void> {
   await remove('v3/console/rnacos/session');
   forgetDrafts(user);

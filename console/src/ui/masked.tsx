@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { masked, maskedValue } from '../lib/secrets';
 import '../styles/covered.css';
 
-/** The line above a text that has passwords. `children` tell more about them. */
+/** The bar above content with masked passwords. `children` add details. */
 export function MaskBar({ isShown, onChange, children }: { isShown: boolean; onChange: (isShown: boolean) => void; children?: ReactNode }) {
   const { t } = useTranslation();
   return (

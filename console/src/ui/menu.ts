@@ -24,7 +24,7 @@ export const isIn = (entry: Entry, path: string): boolean => entry.owns.includes
 /** The tab of an entry that shows this address, or a page below it. */
 export const tabOf = (entry: Entry | undefined, path: string): PageLink | undefined => entry?.tabs?.find(({ to }) => firstOf(to) === firstOf(path));
 
-/** For daily work, and for setting things up. */
+/** The main entries and the administration entries. */
 export function useMenu(): [Entry[], Entry[]] {
   const { t } = useTranslation();
   const { isAdministrator } = useSession();

@@ -1,4 +1,4 @@
-// Namespaces by the names that people have given them. Their ids are for applications.
+// Displays namespaces by name instead of ID.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';

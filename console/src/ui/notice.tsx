@@ -17,9 +17,9 @@ export interface Done {
   undo?: () => Promise<unknown>;
   /** The release, for its arrival and its undo. */
   made?: Made;
-  /** What Undo opens, if not the undo of that release; `false`: there is no Undo. */
+  /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
-  /** Of the server, about the release. */
+  /** Server warnings about the release. */
   warnings?: string[];
 }
 
@@ -33,7 +33,7 @@ const here = (): string => location.hash.split('?')[0]!;
 
 export function useNotice(): { notify: (done: Done) => void; told: Done | null; forget: () => void } {
   const [last, setLast] = useState<{ done: Done; at: string } | null>(null);
-  // On the next page it is over, also when the user comes back.
+  // Navigation dismisses the notice permanently.
   if (last && last.at !== here()) setLast(null);
   return { notify: done => setLast({ done, at: here() }), told: last && last.at === here() ? last.done : null, forget: () => setLast(null) };
 }

@@ -9,7 +9,7 @@ import { TimeOut, secondsOf } from './timeout';
 interface Props {
   /** Instances in service, of one machine or of several. */
   working: MachineInstance[];
-  /** How long is proposed. */
+  /** The default duration. */
   seconds?: number;
   onClose: () => void;
   onDo: (some: MachineInstance[], seconds: number) => Promise<unknown>;

@@ -5,7 +5,7 @@ import { type Placed, enable, named } from '../lib/instances';
 import { useRefresh } from '../session';
 import { useNotify } from './notice';
 
-/** Each instance is out until the same time as before. Those whose time is over stay in. */
+/** Restore each instance's previous offline deadline. Instances whose deadline has passed stay online. */
 async function takeOfflineAgain(all: Placed[]): Promise<void> {
   for (const untilMs of new Set(all.map(one => one.untilMs))) {
     const seconds = untilMs ? Math.ceil((untilMs - Date.now()) / 1000) : 0;

@@ -64,7 +64,7 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
   const [typed, setTyped] = useState(early.text);
   /** The row that Enter takes. Another text begins at the first one. */
   const [chosen, setChosen] = useState({ at: 0, typed: '' });
-  /** For this text, Enter was pressed before the answers were there. */
+  /** The query for which Enter was pressed before the results arrived. */
   const [hurried, setHurried] = useState(early.isEntered ? early.text : null);
   const wanted = wantedOf(typed);
   const asked = useLater(wanted.text, PAUSE_MS);
@@ -102,7 +102,7 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
       <input
         type="search"
         role="combobox"
-        // Else the dialog selects what was typed early, and the next key replaces it.
+        // Otherwise the dialog selects the buffered input, and the next keystroke replaces it.
         autoFocus
         aria-expanded={items.length > 0}
         aria-controls={id}

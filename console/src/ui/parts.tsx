@@ -1,4 +1,4 @@
-// Small pieces that many pages have.
+// Shared UI components.
 
 import * as Radix from '@radix-ui/react-dialog';
 import { type FormEvent, Fragment, type ReactNode, useContext, useEffect, useRef, useState } from 'react';
@@ -26,7 +26,7 @@ export function Head({ path, title, about, children }: { path?: ReactNode; title
   );
 }
 
-/** `current`: the address of the tab that is open, if that is not the address of the page. */
+/** `current`: the path of the active tab, if it differs from the page's path. */
 export function Tabs({ label, tabs, current: chosen }: { label: string; tabs: { to: string; name: string }[]; current?: string }) {
   const here = useLocation().pathname;
   const pathname = chosen ?? here;
@@ -108,7 +108,7 @@ export function Dialog({ title, open, onClose, wide, children }: { title: string
   );
 }
 
-/** Gives the focus back to where it was. Radix alone looks too late: a field with `autoFocus` has it by then. */
+/** Restores the previous focus. Radix records it too late, after an `autoFocus` field has taken it. */
 function DialogContent({ className, children }: { className: string; children: ReactNode }) {
   const [before] = useState(() => document.activeElement);
   const giveBack = (event: Event): void => {
@@ -122,15 +122,15 @@ function DialogContent({ className, children }: { className: string; children: R
   );
 }
 
-/** What the work of a form gives back when the dialog is to stay open. */
+/** Returned by a submit handler to keep the dialog open. */
 export const STAY = 'stay';
 
 /** Whether an input event comes from a field that takes more than a click to fill again. */
 export const isTyping = ({ target }: FormEvent): boolean => target instanceof HTMLElement && !target.matches('select, [type=checkbox], [type=radio]');
 
 /**
- * A form in a dialog: it closes when its work is done, and says why when it is not. Escape, or a click beside it, does
- * not close it once something was typed: it asks first. With `isDone`, it only shows what has become of the work.
+ * A form dialog that closes on success and shows errors. With unsaved input, Escape or an outside click asks for confirmation.
+ * With `isDone`, it only shows the result.
  */
 export function FormDialog({
   title,
@@ -214,7 +214,7 @@ export function FormDialog({
   );
 }
 
-/** A filter as it is in the address now, which may be newer than the last render. */
+/** Reads a filter from the current URL, which may be newer than the last render. */
 export const filterNow = (name: string): string => addressNow().get(name) ?? '';
 const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(window.location.hash)?.[0]);
 
@@ -222,7 +222,7 @@ const addressNow = (): URLSearchParams => new URLSearchParams(/\?[^#]*/.exec(win
 export function useFilters(): [(name: string) => string, (changes: Record<string, string>) => void] {
   const [params, setParams] = useSearchParams();
   const set = (changes: Record<string, string>): void => {
-    // `params` is from the last render, and may lack a choice that is in the address already.
+    // `params` is from the last render, and may be older than the URL.
     const after = addressNow();
     // Another search begins at its first page.
     for (const place of ['page', 'below', 'before']) if (!(place in changes)) after.delete(place);
@@ -235,13 +235,13 @@ export function useFilters(): [(name: string) => string, (changes: Record<string
   return [name => params.get(name) ?? '', set];
 }
 
-/** As `size` of a field: so wide that its hint can be read. Chinese characters are twice as wide as others. */
+/** The input `size` that fits a placeholder. Chinese characters count double. */
 export const sizeOf = (hint: string): number => [...hint].reduce((sum, one) => sum + (/\p{Script=Han}/u.test(one) ? 2 : 1), 0);
 
-/** Characters that a field has room for, whatever its label. */
+/** Minimum field width in characters. */
 const SEARCH_MIN = 12;
 
-/** A field of a search: it waits for a pause before it asks. */
+/** A debounced search field. */
 export function SearchField({ name, label, autoFocus }: { name: string; label: string; autoFocus?: boolean }) {
   const [filter, setFilters] = useFilters();
   const asked = filter(name);

@@ -8,7 +8,7 @@ import '../styles/release.css';
 
 const NAMED_MAX = 3;
 
-/** What a proposal is called: its reason, or else what it changes. */
+/** The title of a proposal: its reason, or else its targets. */
 export function useTitleOf(): (one: Proposal) => string {
   const { t } = useTranslation();
   const named = (names: string[]): string => (names.length > NAMED_MAX ? `${inList(names.slice(0, NAMED_MAX))} ${t('and {{count}} more', { count: names.length - NAMED_MAX })}` : inList(names));

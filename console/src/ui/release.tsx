@@ -1,5 +1,5 @@
-// The dialog for every release: diff and syntax check, then what the rules allow this user (publish, propose, emergency), a gray
-// release or a schedule. What follows a release is in release/after.tsx.
+// The dialog for every release: diff, syntax check, allowed modes (publish, propose, emergency), gray release and schedule.
+// Delivery status and Undo are in release/after.tsx.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
@@ -20,10 +20,10 @@ import { TimeField, type When, atMsOf, isSet } from './release/time';
 import { useFirstStep } from './release/firststep';
 import { useNotify } from './notice';
 
-/** What the user has chosen instead of the usual route: a voluntary proposal, or an emergency publish. */
+/** The user's override of the default mode: a voluntary proposal or an emergency publish. */
 export type Choice = 'usual' | 'propose' | 'emergency';
 
-/** What is typed in the dialog. */
+/** The dialog's input. */
 export interface Typed {
   why: string;
   emergency: string;
@@ -35,7 +35,7 @@ export interface Outcome<Answer> {
   isProposed: boolean;
   /** It was published as a gray version for one address. */
   startsGray: boolean;
-  /** As they were sent. */
+  /** The submitted changes. */
   changes: readonly Change[];
 }
 
@@ -46,11 +46,11 @@ export interface ReleaseProps<Answer> {
   danger?: boolean;
   /** Shown, and sent unless there is a `send`. */
   changes?: readonly Change[];
-  /** Makes the release by a route. It is asked for dry runs, too. */
+  /** Sends the release with the given options. Also called for dry runs. */
   send?: (route: Route) => Promise<Answer>;
-  /** Above the diffs. */
+  /** Rendered above the diffs. */
   children?: ReactNode;
-  /** Shows the answer to the dry run. */
+  /** Renders the dry run result. */
   preview?: (dry: Answer) => ReactNode;
   /** The dry run is repeated when this changes. */
   asked?: unknown;
@@ -60,24 +60,24 @@ export interface ReleaseProps<Answer> {
   isValid?: () => Promise<boolean>;
   /** For a `send`: false if the user may only propose. */
   canWrite?: boolean;
-  /** What the page knows of the rules. It saves the dry run. */
+  /** Permissions that the page already has, which avoid the dry run. */
   allowed?: ConfigRights;
-  /** It can only be proposed: it is the next revision of a proposal. */
+  /** Only proposing is allowed, because this revises a proposal. */
   isRevision?: boolean;
-  /** First value of "Why". */
+  /** The initial reason for the change. */
   reason?: string;
-  /** What the dialog opens with. */
+  /** The dialog's initial state. */
   begin?: Partial<Omit<Typed, 'why'>> & { choice?: Choice; startsGray?: boolean };
-  /** For a button that needs no question: the dialog appears only if the release cannot simply be published. */
+  /** Skips confirmation: the dialog appears only if the release cannot be published directly. */
   atOnce?: boolean;
   /** The notice after publishing, which also shows the updated clients and Undo. */
   done?: string | ((answer: Answer) => string);
-  /** What Undo opens, if not the undo of the release; `false`: there is no Undo. */
+  /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
   /** The fields are only a first step: `action` leads to another dialog, which makes the release. */
   onNext?: () => void;
   onDone?: (outcome: Outcome<Answer>) => unknown;
-  /** Handles a concurrent change. Without it, all queries are reloaded, which brings other `changes`. */
+  /** Handles a conflict. By default all queries are refetched, which updates `changes`. */
   onConflict?: (typed: Typed) => unknown;
   onClose: () => void;
 }
@@ -118,7 +118,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   }, [isQuiet]);
   if (isQuiet && !hasFailed) return null;
 
-  // Under a rule, the obstacle is one for the proposal.
+  // With an approval rule, the error applies to the proposal.
   const blocked = obstacle && !isConflict(obstacle) && way !== 'emergency' ? messageOf(obstacle) : '';
   const labels = {
     now: startsGray ? t('Start gray release') : hasSyntaxError && !blocked ? t('Publish anyway') : action,
@@ -210,14 +210,14 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   );
 }
 
-/** What would be sent, and what the checks and the rules say to it. */
+/** The changes to send, with the results of the syntax and approval checks. */
 function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, asked, isReady = true, begin, atOnce, onNext }: ReleaseProps<Answer>) {
   const id = useId();
   const userRights = useRights();
-  /** Grows with each refusal: what the page knew of the rules is old then. */
+  /** Incremented on each rejection, to invalidate the cached rules. */
   const [round, setRound] = useState(0);
   const [wantsGray, setStartsGray] = useState(begin?.startsGray ?? false);
-  /** While a release is on its way, the page learns of it before the dialog closes. */
+  /** The page may observe an in-flight release before the dialog closes. */
   const [frozen, freeze] = useState<readonly Change[] | null>(null);
   const [only] = wanted;
   const canStartGray = !own && wanted.length === 1 && only?.before && only.after && !only.grayName && only.before.content !== only.after.content;
@@ -267,7 +267,7 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     const { release, proposal, warnings } = releasedIn(answer);
     await onDone?.({ answer, isProposed: Boolean(proposal), startsGray, changes });
     const refreshed = refresh();
-    // Without a dialog in the way, the button could be pressed again before the page has changed.
+    // Without a modal dialog, the button could be pressed again before the page updates.
     if (atOnce) await refreshed;
     onClose();
     if (proposal) await go(`/proposals/${proposal}`);
@@ -275,13 +275,13 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     else if (done) notify({ text: typeof done === 'string' ? done : done(answer), made: { release, changes }, warnings, back });
   };
 
-  /** Returns what the dialog says about a refusal. */
+  /** Returns the error message for a rejected release. */
   const explain = async (error: unknown, typed: Typed): Promise<string> => {
     const isAboutRights = needsApproval(error) || (error instanceof Refusal && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
     if (isAboutRights || isConflict(error)) lookAgain();
     if (isConflict(error)) return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
-    // The line about the rule says it, beside the buttons that apply now.
+    // The approval rule notice already explains this.
     return needsApproval(error) ? '' : messageOf(error);
   };
 

@@ -3,7 +3,7 @@ import type { Instance } from '../api';
 import { inOwnWords } from '../i18n/server';
 import { Time } from './parts';
 
-/** Whether an instance gets traffic, and if it is failing, why and since when, as far as the server says. */
+/** The status of an instance, with the reason and start time if it is unhealthy. */
 export function State({ one }: { one: Instance }) {
   const { t } = useTranslation();
   const isFailing = one.enabled && !one.healthy;

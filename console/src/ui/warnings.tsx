@@ -1,4 +1,4 @@
-// What the server has to say about a change that it has made, such as a syntax error in a config.
+// Server warnings about a successful change, such as a syntax error in a config.
 
 import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -12,7 +12,7 @@ export function Warning() {
   const { pathname } = useLocation();
   const [warning, setWarning] = useState({ text: '', at: '' });
   useEffect(() => whenWarned(text => setWarning({ text, at: pathname })), [pathname]);
-  // On the next page it is over, also when the user comes back.
+  // Navigation dismisses the notice permanently.
   if (warning.text && warning.at !== pathname) setWarning({ text: '', at: '' });
   if (!warning.text || warning.at !== pathname) return null;
   return (

@@ -1,4 +1,4 @@
-/** Configs, their history and comparison: what one of a thing is called. */
+/** Singular forms for configs, history and comparison. */
 export const configs: Record<string, string> = {
   'Clone {{count}} configs': 'Clone 1 config',
   'Delete {{count}} configs': 'Delete 1 config',

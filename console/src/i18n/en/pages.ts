@@ -1,4 +1,4 @@
-/** The palette, and pages that join what several others show: what one of a thing is called. */
+/** Singular forms for the command palette and summary pages. */
 export const pages: Record<string, string> = {
   'The {{count}} later changes are also reverted.': 'The later change is also reverted.',
   'Log out and discard {{count}} drafts?': 'Log out and discard 1 draft?',

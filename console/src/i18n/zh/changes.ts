@@ -1,4 +1,4 @@
-/** Checks of changes. */
+/** Proposals, releases, syntax checks and webhooks. */
 export const changes: Record<string, string> = {
   '{{given}} of {{needed}} approvals': '待审批 {{given}}/{{needed}}',
   'Approval rules for {{name}}': '{{name}} 的审批规则',

@@ -1,4 +1,4 @@
-/** Import from another registry, and following one. */
+/** Import and live sync. */
 export const migration: Record<string, string> = {
   'All {{count}} configs have the same content on both sides.': '全部 {{count}} 个配置在两边的内容一致。',
   'An administrator account. Leave empty if no login is required.': '须为管理员。无需登录时留空。',

@@ -1,4 +1,4 @@
-/** The palette, and pages that join what several others show. */
+/** The command palette and summary pages. */
 export const pages: Record<string, string> = {
   'Visible to you: {{counts}}': '仅限你有权读取的内容：{{counts}}',
   'Gray release running on {{who}}': '正在 {{who}} 上灰度',

@@ -1,4 +1,4 @@
-/** What the server says about another registry: why it cannot be reached, and what an import has done. */
+/** Server messages about a remote registry: connection errors and import results. */
 export const registry: Record<string, string> = {
   '{} is not a URL such as http://10.0.0.1:8848': '{1} 不是有效的地址，例如 http://10.0.0.1:8848',
   '{} resolves to {}, which is a blocked address': '{1} 的地址是 {2}，不允许访问',

@@ -1,4 +1,4 @@
-// Messages of the server about following another registry. `{}` is a value; `{1}` is the first of them.
+// Server messages about live sync. `{}` is a placeholder; `{1}` is the first value.
 
 export const ofFollowing: Record<string, string> = {
   '{} is not a node of the same registry as the first address': '{1} 与第一个地址不属于同一个注册中心',

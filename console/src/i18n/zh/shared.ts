@@ -1,4 +1,4 @@
-/** What several pages say. */
+/** Strings shared by several pages. */
 export const shared: Record<string, string> = {
   '1 hour': '1 小时',
   '2 hours': '2 小时',

@@ -1,4 +1,4 @@
-/** Syntax errors as libraries tell them, first those in the browser. `{}` stands for a value; `{1}` is the first one. */
+/** Syntax errors from parser libraries, browser libraries first. `{}` is a placeholder; `{1}` is the first value. */
 export const syntax: Record<string, string> = {
   'Map keys must be unique: {}': '键 {1} 重复',
   'Nested mappings are not allowed in compact mappings': '此处不能再有映射：请检查缩进，或给含 “: ” 的文本加引号',

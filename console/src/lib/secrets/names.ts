@@ -1,17 +1,17 @@
-// Which keys hold passwords, told by their names, and which values cannot be one.
+// Heuristics that recognize secret keys by name, and exclude values that cannot be secrets.
 
 const oneOf = (words: string): RegExp => new RegExp(`^(?:${words.trim().split(/\s+/).join('|')})s?$`);
 
 /** Each key that holds a password has one of these. Finding them is much quicker than reading every key of a text. */
 export const HINT = /pass|pw|secret|token|credential|key|auth|salt|identity|cookie|[as]k(?![a-z])|密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据]/gi;
 
-/** What a key is for that must not be known. A `public` or `primary` key is none. */
+/** Qualifiers that make a `key` secret. `public` and `primary` do not. */
 const OF_KEY = 'private|priv|access|api|app|secret|sign|signing|signature|encrypt|encryption|decrypt|crypto|cipher|aes|des|rsa|sm4|hmac|jwt|master|licen[sc]e|auth|client|shared|account|subscription|ssh|tls|mch|pay|v3';
 
-/** These also count in front of further words, as in `password_old`, and for all that is nested in them. */
+/** These words also match before other words, as in `password_old`, and apply to nested keys. */
 const STRONG = new RegExp(`(?:password|passwd|passphrase|passcode|pwd|secret|token|credential|(?:^|secret|access|api|private)(?:${OF_KEY})?key(?<!^key)(?:id)?)s?$|^(?:密[码碼钥鑰]|秘钥|私钥|口令|令牌|凭[证据])$`);
 
-/** These count only at the end of a key: `auth.type` and `pass-through` are harmless. */
+/** These words match only at the end of a key: `auth.type` and `pass-through` are harmless. */
 const WEAK = oneOf('pass pw ak sk salt cookie auth authorization (?:key|store|require|db|user|admin|root|bind|smtp)pass masterauth identityvalue');
 
 /** Two words that are one name. */
@@ -39,7 +39,7 @@ function wordsOf(name: string): string[] {
 
 interface Word {
   text: string;
-  /** It is the last one before a dot. */
+  /** Whether this is the last word before a dot. */
   endsPart: boolean;
   isInLastPart: boolean;
 }
@@ -78,14 +78,14 @@ export const isSecretKey = (key: string): boolean => judge(key) !== null;
 /** Whether what is nested in a key are passwords, as in `secrets` or `api-keys`. */
 export const holdsSecrets = (key: string): boolean => judge(key) === 'itself';
 
-/** Nothing, a switch, or the name of a variable that has the password. */
+/** An empty value, a boolean or a variable reference. */
 const NO_PASSWORD = /^(?:|true|false|null|none|~|\[\]|\{\}|\$\{[\w.-]+:?-?\}|\{\{ ?[\w.]+ ?\}\}),?$/i;
 
 const AMOUNT_OR_TIME = /^(?:-?\d{1,5}|\d{1,9} ?(?:ms|s|m|h|d))$/;
 
-/** Whether a value of this key is to be covered. */
+/** Whether this key's value must be masked. */
 export function isSecret(key: string, value: string): boolean {
   const kind = NO_PASSWORD.test(value) ? null : judge(key);
-  // Tokens are long, and much is counted and timed about them.
+  // Real tokens are long; short values are usually counts or durations.
   return kind !== null && !(kind === 'within' && /token/i.test(key) && AMOUNT_OR_TIME.test(value));
 }

@@ -1,12 +1,11 @@
 // Finds the values of keys that hold passwords, in texts of any format.
 //
-// It is no parser: texts may be broken or cut, have the wrong type, or hold one format within another. It looks for a word
-// such as "password", and tells from what stands around it where the value ends. In doubt it takes too much. Each part
-// of a text is read a bounded number of times.
+// This is not a parser: content may be invalid, truncated, of the wrong type, or embed another format. The scanner finds words
+// such as "password" and infers the end of the value from the context, masking too much if in doubt. It runs in linear time.
 
 import { HINT, holdsSecrets, isSecret, isSecretKey } from './names';
 
-/** From the first character to the one after the last. */
+/** A half-open character range. */
 export interface Span {
   from: number;
   to: number;
@@ -16,7 +15,7 @@ const KEY_BEFORE = /(?<=([\w.[\]\u4e00-\u9fff-]*))/y;
 const KEY_AFTER = /[\w.[\]\u4e00-\u9fff-]*/y;
 /** The first word of a name such as `API key`. */
 const WORD_BEFORE = /(?<=([A-Za-z]{1,20}) )/y;
-/** What closes a key, and the sign before its value. */
+/** The end of a key and the separator before its value. */
 const SEPARATOR = /(?:(?: [\w ]{1,30})?(\\*["'])\s*|[`*]{0,3}[ \t]*)(=>|:=|[:=：])[ \t]*/y;
 /** The key begins its line, also in a comment or after `export`. */
 const BEGINS_LINE = /(?<=^\uFEFF?([ \t#!;*>/-]*)(?:(?:export|set|ENV|ARG) +)?[^\s=:"'{,?&;<(]*["']?)/my;
@@ -32,7 +31,7 @@ const FROM_VALUE = /(?<=\b(value\\*["']?\s*[:=](?:(?!\n\s*(?:- |\[))[^{}]){0,200
 const OBJECT_BEFORE = /(?<=((?:(?!\{\s*")[^]){0,600}))/y;
 const OBJECT_AFTER = /(?:(?!\}\s*(?:[,}\]]|$)|\{\s*")[^]){0,600}/y;
 
-/** A quote that ends the text which a value stands in. */
+/** The closing quote of the string that contains a value. */
 const CLOSING = String.raw`\\?["'](?=[\s,;)}\]>/]|$)`;
 const endAt = (signs: string): RegExp => new RegExp(`${signs}|[\r\n]|${CLOSING}`, 'g');
 const END = {
@@ -57,13 +56,13 @@ const PARENT_MAX = 1_000;
 
 export class Scan {
   private readonly spans: Span[] = [];
-  /** Keys before this place lie within a value that is covered. */
+  /** Keys before this offset are inside a masked value. */
   private maskedTo = 0;
   /** Up to here, all that is nested in a key has been read. */
   private nestedTo = 0;
-  /** Up to here, `ofObject` has covered values. */
+  /** `ofObject` has masked values up to this offset. */
   private fieldsTo = 0;
-  /** The last answer of `next` for each text. */
+  /** The cached result of `next` for each search string. */
   private readonly found = new Map<string, Span>();
   /** Anchors of YAML that a password refers to. */
   private readonly aliases = new Set<string>();
@@ -87,7 +86,7 @@ export class Scan {
     return this.spans;
   }
 
-  /** Looks at what stands around a word that may be the key of a password. */
+  /** Inspects the context of a word that may be a secret key. */
   private word(start: number, end: number): void {
     const word = this.text.slice(start, end);
     const key = /^keys?$/i.test(word) ? `${this.match(WORD_BEFORE, start)?.[1] ?? this.parentOf(start, end)}.${word}` : word;
@@ -307,7 +306,7 @@ export class Scan {
     const before = this.match(OBJECT_BEFORE, at)![1]!;
     const from = at - before.length;
     for (const { 1: field, index } of (before + this.match(OBJECT_AFTER, at)![0]).matchAll(/"(value|default)"\s*:/g)) {
-      // A long value is read once, however many names stand near it.
+      // A long value is scanned once, regardless of how many names are near it.
       if (from + index < this.fieldsTo) continue;
       this.entry(from + index + 1, from + index + 1 + field!.length, key);
       this.fieldsTo = this.maskedTo;
@@ -351,12 +350,12 @@ export class Scan {
     if (this.type !== 'xml' && !(open.length === 0 && closed.endsWith(name))) this.spans.length = count;
   }
 
-  /** Notes a value without the spaces around it, if it is a password. Returns `end`. */
+  /** Records the trimmed value if it is a secret. Returns `end`. */
   private mask(start: number, end: number, key: string): number {
     const value = this.text.slice(start, end).trim();
     if (!isSecret(key, value)) return end;
     const from = this.skip(/\s*/y, start);
-    // The name of a variable and the scheme of a header tell nothing.
+    // Variable names and authorization schemes are not secret.
     const variable = /^\$\{[\w.-]+:-?(?=[^}]*\}$)/.exec(value)?.[0];
     const head = variable ?? /^(?:Bearer|Basic|Digest) +/i.exec(value)?.[0] ?? '';
     if (isSecret(key, value.slice(head.length))) this.spans.push({ from: from + head.length, to: from + value.length - (variable ? 1 : 0) });
@@ -379,7 +378,7 @@ export class Scan {
     return this.match(global, at)?.index ?? this.text.length;
   }
 
-  /** The place of the next `part`, or the end. Asking again on the way there costs nothing. */
+  /** The offset of the next `part`, or the end of the text. The result is cached. */
   private next(part: string, from: number): number {
     const known = this.found.get(part);
     if (known && known.from <= from && from <= known.to) return known.to;

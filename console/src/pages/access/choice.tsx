@@ -92,7 +92,7 @@ async function createRole(permission: Permission, username: string): Promise<voi
   }
 }
 
-/** Gives a user what `AccessFields` asks for. */
+/** Grants a user the access selected in `AccessFields`. */
 export async function grantAccess(username: string, form: FormData): Promise<void> {
   if (form.get('scope') === 'role') await assignRole(text(form, 'role'), username);
   if (form.get('scope') !== 'namespace') return;

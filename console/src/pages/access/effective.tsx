@@ -26,7 +26,7 @@ interface Found {
   decision?: { resource: string; read: Rule | null; write: Rule | null };
 }
 
-/** What a user may do, and by which role. */
+/** A user's effective permissions, and the roles that grant them. */
 export function Effective() {
   const { t } = useTranslation();
   const [filter, setFilters] = useFilters();

@@ -12,7 +12,7 @@ import { useNotify } from '../../ui/notice';
 import { Field, FormDialog, STAY } from '../../ui/parts';
 import { Offered, RoleField } from './names';
 
-/** What a permission allows, by the server's letters. */
+/** Labels for the permission actions `r`, `w` and `rw`. */
 export function useAllowed(): Record<string, string> {
   const { t } = useTranslation();
   return { r: t('read'), w: t('write'), rw: t('read and write') };

@@ -1,9 +1,9 @@
-// What applications notice when a user, a role or a permission is taken away.
+// Describes the effect on applications of removing a user, role or permission.
 
 import { useTranslation } from 'react-i18next';
 import { useSession } from '../../session';
 
-/** `text` says that applications are rejected. That is only so while logins are required. */
+/** `text` warns that applications are rejected, which applies only if client authentication is enabled. */
 export function useLossText(): (text: string) => string {
   const { t } = useTranslation();
   const { loginsRequired } = useSession();

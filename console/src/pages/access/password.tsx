@@ -5,7 +5,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Field } from '../../ui/parts';
 
-/** It can be made visible. `isOwn`: it is also typed twice. */
+/** A password field with a visibility toggle. `isOwn` adds a confirmation field. */
 export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boolean }) {
   const { t } = useTranslation();
   const [isShown, setIsShown] = useState(false);
@@ -28,14 +28,14 @@ export function NewPassword({ name, isOwn = false }: { name: string; isOwn?: boo
   );
 }
 
-/** What was typed into `NewPassword`. */
+/** Reads the value of `NewPassword`. */
 export function newPasswordOf(form: FormData): string {
   const password = form.get('password') as string;
   if (form.has('again') && form.get('again') !== password) throw new Error(i18next.t('The passwords do not match.'));
   return password;
 }
 
-/** The fields of a dialog that sets a new password. For one's own, the server wants the present one too. */
+/** Fields for changing a password. Changing your own also requires the current password. */
 export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
   const { t } = useTranslation();
   return (
@@ -55,7 +55,7 @@ export function PasswordFields({ isOwn = false }: { isOwn?: boolean }) {
   );
 }
 
-/** What the server needs to set the password from these fields. */
+/** Builds the request parameters for a password change. */
 export function passwordFrom(user: string, form: FormData) {
   return { username: user, newPassword: newPasswordOf(form), keepTokens: form.has('keep'), oldPassword: form.get('current') as string | null };
 }

@@ -13,9 +13,9 @@ import { useLossText } from './loss';
 
 export interface Person {
   username: string;
-  /** `ldap`, or the address of a provider; null: a password here. */
+  /** `ldap`, or the URL of an identity provider; null for a local user. */
   source: string | null;
-  /** Present name there. */
+  /** The current name at the identity provider. */
   companyName: string | null;
   lacksGroups: boolean;
   /** The claim with the groups, if the provider has not sent it. */
@@ -78,7 +78,7 @@ export function LastLogin({ person }: { person: Person }) {
 
 const PATH = 'v3/console/rnacos/access/users';
 
-/** In place of what the server would refuse. */
+/** Replaces the actions that are not allowed on the last administrator. */
 export function OnlyAdministrator() {
   const { t } = useTranslation();
   return <span className="under">{t('The only administrator cannot be locked or deleted.')}</span>;
@@ -90,7 +90,7 @@ export const useIsLastAdministrator = (username: string, role: string): boolean 
   return query.data?.pageItems[0]?.isLastAdministrator ?? false;
 };
 
-/** Unlocking needs no question: nothing is lost by it. */
+/** Unlocking is not destructive, so it needs no confirmation. */
 export function LockButton({ person }: { person: Person }) {
   const { t } = useTranslation();
   const loss = useLossText();

@@ -33,7 +33,7 @@ function together(rows: Seen[]): Seen[] {
   return [...all.values()];
 }
 
-/** Who is refused, or would be if a login were required, and the switch that requires one. */
+/** The client authentication switch, and the clients that it rejects or would reject. */
 export function Refused() {
   const { t } = useTranslation();
   const refresh = useRefresh();

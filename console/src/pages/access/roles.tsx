@@ -172,7 +172,7 @@ function Some({ all }: { all: ReactNode[] }) {
   );
 }
 
-/** Without a question, but with an undo. A role keeps its permissions when its last user loses it. */
+/** Offers Undo instead of a confirmation. A role keeps its permissions after its last user is removed. */
 function RevokeAtOnce({ role, username }: { role: string; username: string }) {
   const { t } = useTranslation();
   const refresh = useRefresh();

@@ -13,7 +13,7 @@ import { SearchField, useFilters } from '../../ui/parts';
 const MINUTE_MS = 60_000;
 
 interface Chosen {
-  /** Without one: all that the server has kept. */
+  /** If unset, all retained events are included. */
   range?: Range;
   moments?: Partial<Span>;
   about: Omit<Wanted, keyof Span>;

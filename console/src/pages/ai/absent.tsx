@@ -1,4 +1,4 @@
-// The page of an entry that is not there. The history brings back an MCP server or an agent that was deleted.
+// The page of a missing entry. A deleted MCP server or agent can be restored from the history.
 
 import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';

@@ -1,4 +1,4 @@
-// Who has changed an entry, and when. It outlasts the entry.
+// The audit log of an entry, which remains after its deletion.
 
 import { useInfiniteQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';

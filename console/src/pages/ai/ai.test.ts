@@ -39,7 +39,7 @@ test('a variable keeps what is published for it, and goes with its last place in
   expect(declared(variables, published)).toEqual([text, unused, { name: 'size', defaultValue: '3', description: null }]);
 });
 
-/** A zip file whose local headers have no sizes, as those of programs that stream. */
+/** A zip file without sizes in its local headers, as streaming writers produce. */
 function zipOf(files: Record<string, string | Buffer>): Blob {
   const [bodies, entries]: [Buffer[], Buffer[]] = [[], []];
   for (const [path, content] of Object.entries(files)) {

@@ -1,4 +1,4 @@
-// What all changes of an entry have in common: they begin with its present state, and end in the release dialog.
+// The shared flow for changing an entry: load its current state, then open the release dialog.
 
 import { useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
@@ -14,7 +14,7 @@ import { type Entry, draftOf, entryOf, paramsOf } from './kinds';
 
 type Props = Omit<ReleaseProps<unknown>, 'send' | 'changes' | 'canWrite'> & {
   name: AiName;
-  /** Gets the parameters that name the entry and say how the change is released. */
+  /** Receives the parameters that identify the entry and the release mode. */
   send: (params: Params) => Promise<unknown>;
 };
 
@@ -45,7 +45,7 @@ export function useNamed({ namespaceId, name }: AiName): { name: string; place: 
   return { name, place: useNamespaceName()(namespaceId) };
 }
 
-/** Reads an entry when a dialog opens. It is not read again by itself, so what the dialog shows is what is sent. */
+/** Loads an entry when a dialog opens. It is not refetched, so the request matches the preview. */
 export function WithEntry({ name: { kind, namespaceId, name }, onClose, children }: { name: AiName; onClose: () => void; children: (entry: Entry) => ReactNode }) {
   const { t } = useTranslation();
   const query = useQuery({

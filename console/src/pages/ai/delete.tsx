@@ -1,5 +1,5 @@
-// Deletes a version or a whole entry. The history brings back an MCP server or agent. Prompts and skills have none, so
-// the page keeps the content of one version, which Undo publishes again.
+// Deletes a version or an entry. MCP servers and agents can be restored from the history. Prompts and skills have no history,
+// so the page keeps one version for Undo.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -18,7 +18,7 @@ import { changesBetween, textsOfContent } from './texts';
 
 interface Props {
   name: AiName;
-  /** Without one, all are deleted. */
+  /** If omitted, all versions are deleted. */
   version?: string;
   onClose: () => void;
 }
@@ -31,7 +31,7 @@ export const Delete = (props: Props) => (
 
 function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
-  // The entry goes with its last version.
+  // Deleting the last version deletes the entry.
   const [one] = useState(entry.versions.every(other => other.version === version) ? undefined : version);
   const [labels] = useState(one === undefined ? '' : inList(labelsOf(entry, one)));
   const [setsLabels, setSetsLabels] = useState(false);

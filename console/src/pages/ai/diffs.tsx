@@ -1,4 +1,4 @@
-// What differs between two versions: for each text or file, its diff.
+// Per-file diffs between two versions.
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';

@@ -1,4 +1,4 @@
-// The draft of a prompt in this browser: its template, what was typed for its variables, and what it began from.
+// The local draft of a prompt: template, variable edits and base version.
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { type AiName, PROMPT_DRAFTS } from '../../lib/ai';
@@ -70,7 +70,7 @@ export function useDraft(name: AiName, published: Published) {
       const template = withEndsOf(writing.base.text, writing.now());
       return { template, variables: declared(variablesOf(template, published, edits), published) };
     },
-    /** Description and tags as they would be published. What was not typed here is as `now` has it. */
+    /** Description and tags to publish. Unedited fields come from `now`. */
     about: (now: Published): About => {
       const [shown, newest] = [aboutOf(published.entry), aboutOf(now.entry)];
       const pick = (field: keyof About): string => (writing.fields[field] === shown[field] && now.entry ? newest[field] : writing.fields[field]);

@@ -1,4 +1,4 @@
-// Programs write specifications and cards, so a field may have any type.
+// Specifications and cards come from clients, so a field may have any type.
 
 export type Row = Record<string, unknown>;
 

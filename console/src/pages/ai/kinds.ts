@@ -1,4 +1,4 @@
-// Reads the entries of the registry. The server has routes for each kind, and their answers differ.
+// Loads AI registry entries. Each kind has its own routes and response format.
 
 import { useQuery } from '@tanstack/react-query';
 import { type Page, type Params, Refusal, get, getBlob } from '../../api';
@@ -18,9 +18,9 @@ export interface Version {
 
 export interface Entry extends AiName {
   description: string;
-  /** The version for programs that name none; empty if none is online. */
+  /** The default version; empty if none is online. */
   latest: string;
-  /** The greatest first. */
+  /** Highest version first. */
   versions: Version[];
   /** Versions by label, without `latest`. */
   labels: Record<string, string>;
@@ -40,7 +40,7 @@ export interface Prompt {
   variables: Variable[];
 }
 
-/** What a version has. */
+/** The content of a version. */
 export type Content = { kind: 'mcpServer'; server: Row } | { kind: 'agent'; card: Row } | ({ kind: 'prompt' } & Prompt) | { kind: 'skill'; files: Files; zip: Blob };
 
 /** Path of the routes, and the parameter that names an entry. */
@@ -55,7 +55,7 @@ export const routeOf = (kind: AiKind, rest = ''): string => `${ROUTES[kind].path
 
 export const paramsOf = ({ kind, namespaceId, name }: AiName): Params => ({ namespaceId, [ROUTES[kind].by]: name });
 
-/** The most rows that the server gives at once. */
+/** The server's maximum page size. */
 const PAGE_MAX = 500;
 
 async function allPages(path: string, params: Params): Promise<Row[]> {
@@ -67,7 +67,7 @@ async function allPages(path: string, params: Params): Promise<Row[]> {
   }
 }
 
-/** What the versions of an entry have in common, and the versions. */
+/** The shared attributes of an entry, and its versions. */
 async function rowsOf(name: AiName): Promise<[Row, Row[]]> {
   const [{ kind }, params] = [name, paramsOf(name)];
   if (isResource(name)) {
@@ -92,7 +92,7 @@ function versionOf(row: Row): Version {
   };
 }
 
-/** `null`: there is none of that name. */
+/** `null` if the entry does not exist. */
 export async function entryOf(name: AiName): Promise<Entry | null> {
   try {
     const [whole, rows] = await rowsOf(name);
@@ -115,13 +115,13 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
 
 export const useEntry = (name: AiName) => useQuery({ queryKey: ['ai', 'entry', name], queryFn: () => entryOf(name), refetchInterval: 10_000 });
 
-/** The version that represents an entry: the latest, or else the greatest. */
+/** The version that represents an entry: the latest, or else the highest. */
 export const mainVersion = (entry: Entry): string => entry.latest || (entry.versions[0]?.version ?? '');
 
-/** Prompts and skills have no history beside their versions, and their latest version is always the greatest online one. */
+/** Prompts and skills have no separate history, and their latest version is always the highest online one. */
 export const isResource = ({ kind }: AiName): boolean => kind === 'prompt' || kind === 'skill';
 
-/** The greatest version that was published. It may be offline now. */
+/** The highest published version. It may be offline. */
 export const newestOf = (entry: Entry | null): string => entry?.versions.find(one => one.state !== 'draft')?.version ?? '';
 
 export const draftOf = (entry: Entry | null): Version | undefined => entry?.versions.find(one => one.state === 'draft');

@@ -1,4 +1,4 @@
-// Labels such as `stable`, by which programs ask for a version.
+// Labels such as `stable`, which clients use to request a version.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -10,7 +10,7 @@ import { type Entry, entryOf, routeOf } from './kinds';
 
 interface Props {
   name: AiName;
-  /** What the form begins with, in place of the present labels. */
+  /** Initial form values that override the current labels. */
   first?: Entry['labels'];
   onClose: () => void;
 }
@@ -25,7 +25,7 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
   const facts = useNamed(entry);
   const before = new Map(Object.entries(entry.labels));
-  /** Only what was changed here, so that labels which others set meanwhile stay. An empty version removes a label. */
+  /** Only edited labels, to preserve concurrent changes. An empty version removes a label. */
   const [moved, setMoved] = useState(() => new Map(first ? [...[...before.keys()].map((label): [string, string] => [label, '']), ...Object.entries(first)] : []));
   const usable = entry.versions.filter(one => one.state === 'online' || (one.state === 'offline' && entry.kind !== 'mcpServer')).map(one => one.version);
   const [added, setAdded] = useState({ label: '', version: entry.latest || (usable[0] ?? '') });

@@ -7,7 +7,7 @@ const PRE_RELEASE = `(?:-(${PART}(?:\\.${PART})*))?`;
 const WHOLE = new RegExp(`^${NUMBER}\\.${NUMBER}\\.${NUMBER}${PRE_RELEASE}$`);
 const SHORT = new RegExp(`^[vV]*${NUMBER}(?:\\.${NUMBER})?(?:\\.${NUMBER})?${PRE_RELEASE}$`);
 
-/** What the console suggests for the first version. */
+/** The suggested first version. */
 export const FIRST = '1.0.0';
 
 /** Whether a new version can have this number. */
@@ -48,7 +48,7 @@ export function compare(one: string, other: string): number {
   return byNumbers ?? byPreRelease(mine.preRelease, theirs.preRelease);
 }
 
-/** The next patch version after the greatest of these. After a pre-release, that is the release itself. */
+/** The next patch version after the highest one. After a pre-release, that is the release itself. */
 export function nextAfter(versions: string[]): string {
   const greatest = parse([...versions].sort(compare).at(-1) ?? '');
   if (!greatest) return FIRST;

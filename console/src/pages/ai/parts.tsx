@@ -1,4 +1,4 @@
-// Small pieces of the pages of the AI registry.
+// Shared components of the AI registry pages.
 
 import { Fragment, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -32,7 +32,7 @@ export const Section = ({ title, beside, children }: { title: string; beside?: R
   </section>
 );
 
-/** Its content is made only when the user opens it. */
+/** A collapsible section that renders its content only when opened. */
 export function Folded({ title, children }: { title: string; children: () => ReactNode }) {
   const [isOpen, setIsOpen] = useState(false);
   return (
@@ -61,7 +61,7 @@ export function Marks({ entry, version: { version, state } }: { entry: Entry; ve
 
 export const labelsOf = (entry: Entry, version: string): string[] => Object.keys(entry.labels).filter(label => entry.labels[label] === version);
 
-/** What all entries of a kind are called. */
+/** The plural display name of a kind. */
 export function useKindsName(): (kind: AiKind) => string {
   const { t } = useTranslation();
   return kind => ({ mcpServer: t('MCP servers'), agent: t('Agents'), prompt: t('Prompts'), skill: t('Skills') })[kind];

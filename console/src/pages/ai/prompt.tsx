@@ -75,16 +75,16 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const { state: opened } = useLocation() as { state: unknown };
   const draft = useDraft(name, published);
   const { writing } = draft;
-  /** What the release dialog shows and sends. */
+  /** The payload of the release dialog. */
   const [review, setReview] = useState<{ before: Published; after: Prompt; about: About } | null>(null);
-  /** What was typed in a dialog that a conflict has closed. */
+  /** Input saved from a dialog that was closed by a conflict. */
   const [why, setWhy] = useState('');
   /** Another user's version that was merged into the draft. */
   const [theirs, setTheirs] = useState<{ user: string; version: string } | null>(null);
   // A line of equals signs alone is a heading in Markdown, and no mark of a merge.
   const isMarked = /^<{7} .*\n[^]*^={7}$[^]*^>{7} /m.test(writing.text) && !writing.original.includes('<<<<<<< ');
 
-  /** What is published now, unless the draft began from something else. Then both are put together. */
+  /** Returns the current version if the draft is based on it. Otherwise merges the two. */
   const current = async (): Promise<Published | null> => {
     const now = await publishedOf(name);
     if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
@@ -188,7 +188,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   );
 }
 
-/** Beside the template: the button, the variables, and what the prompt has beside its versions. `reason` says why the button is off. */
+/** The side panel: publish button, variables and attributes. `reason` explains why the button is disabled. */
 function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; reason: string; onGoOn: () => void }) {
   const { t } = useTranslation();
   const { rules } = useNamespaceSettings()(name.namespaceId);

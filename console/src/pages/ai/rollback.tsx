@@ -1,5 +1,5 @@
-// Rollback to an earlier version. For an MCP server or agent, that version becomes the latest again. The latest version of a prompt or
-// skill is always the greatest, so its content is published under the next number.
+// Rolls back to an earlier version. For an MCP server or agent, that version becomes the latest again. For a prompt or skill,
+// the latest is always the highest, so the content is published as a new version.
 
 import { useTranslation } from 'react-i18next';
 import { type Params, post, put } from '../../api';
@@ -11,7 +11,7 @@ import { textOf, without } from './json';
 import { type Entry, isResource, newestOf, nextOf, releasedCard, routeOf } from './kinds';
 import { compare } from './numbers';
 
-/** What a prompt has beside its versions. */
+/** The unversioned attributes of a prompt. */
 export interface About {
   description: string;
   /** Separated by commas. */
@@ -23,7 +23,7 @@ export const aboutOf = (entry: Entry | null): About => ({ description: entry?.de
 interface Props {
   name: AiName;
   version: string;
-  /** Is brought back, too. */
+  /** Restored with the content. */
   about?: About;
   onClose: () => void;
 }
@@ -39,7 +39,7 @@ function Asking({ entry, version, about, onClose }: Props & { entry: Entry }) {
   const facts = { ...useNamed(entry), version };
   const { kind, latest } = entry;
   const isEarlier = compare(version, latest) <= 0;
-  /** Without a number, the server adds no version for a content that it has. */
+  /** Without a version number, the server does not create a version for unchanged content. */
   const next = isResource(entry) && (version !== latest || version !== newestOf(entry)) ? nextOf(entry) : undefined;
   const send = async (params: Params): Promise<unknown> => {
     if (kind === 'mcpServer') return post(routeOf(kind, '/online'), { ...params, version, latest: true });

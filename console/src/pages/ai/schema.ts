@@ -10,7 +10,7 @@ export interface Parameter {
   description: string;
   /** The values that it can have, as JSON. */
   choices: string[];
-  /** As JSON; empty if it has none. */
+  /** JSON-encoded; empty if unset. */
   defaultValue: string;
 }
 

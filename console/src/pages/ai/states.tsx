@@ -1,4 +1,4 @@
-// Hides a version or a whole entry from programs, and shows it again.
+// Takes versions offline or online, and disables or enables entries.
 
 import { useTranslation } from 'react-i18next';
 import { post, put } from '../../api';
@@ -41,7 +41,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
       action={action}
       danger={!isOn}
       done={isOn ? t('Version {{version}} is online.', facts) : t('Version {{version}} is offline.', facts)}
-      // The latest version of an MCP server need not be the greatest, so only the undo of the release is exact.
+      // The latest MCP server version need not be the highest, so only reverting the release restores the exact state.
       back={entry.kind === 'mcpServer' ? undefined : close => <Turn name={entry} version={version} isOn={!isOn} onClose={close} />}
       send={params => post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })}
       onClose={onClose}
@@ -57,7 +57,7 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
 export const latestWithout = (entry: Entry, version: string): string =>
   entry.latest === version ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '') : entry.latest;
 
-/** What programs get after a change, and how that differs from what they get now. */
+/** Shows the version that clients get after a change, and its diff from the current one. */
 export function Afterwards({ entry, latest }: { entry: Entry; latest: string }) {
   const { t } = useTranslation();
   if (latest === '') return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;

@@ -8,9 +8,9 @@ import { MAIN } from './zip';
 export interface Text {
   /** `null`: a file that is not text. */
   text: string | null;
-  /** As the type of a config. */
+  /** A config type, for syntax highlighting. */
   type: string;
-  /** Of a file. */
+  /** Set for files. */
   bytes?: number;
   /** A checksum, of the same kind in both versions. */
   crc?: number | string;
@@ -38,7 +38,7 @@ const withoutVersion = (main: string): string => main.replace(FRONT_MATTER, bloc
 export const ofFiles = (files: Iterable<[string, Omit<Text, 'type'>]>): Texts =>
   new Map([...files].map(([path, file]) => [path, { ...file, text: path === MAIN && file.text ? withoutVersion(file.text) : file.text, type: typeOfFile(path) }]));
 
-/** Fields of an MCP server that tell of its other versions and of its instances, or that have a text of their own. */
+/** MCP server fields that describe other versions or instances, or that are compared separately. */
 const NOT_OF_SERVER = ['allVersions', 'backendEndpoints', 'frontendEndpoints', 'enabled', 'id', 'namespaceId', 'version', 'versionDetail', 'toolSpec', 'resourceSpec'];
 
 /** One line for each variable: `language: "en"  # Of the answer`. */

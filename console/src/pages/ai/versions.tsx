@@ -31,7 +31,7 @@ export function Versions({ entry }: { entry: Entry }) {
   const find = (version: string): Version | undefined => versions.find(one => one.version === version);
   const chosen = find(filter('to')) ?? find(mainVersion(entry))!;
   const others = versions.filter(one => one !== chosen);
-  /** Without a choice it is the version before, so that the diff is what the chosen one has changed. */
+  /** Defaults to the previous version, so that the diff shows the selected version's changes. */
   const other = others.find(one => one.version === filter('from')) ?? versions[versions.indexOf(chosen) + 1] ?? others.at(-1);
   const [older, newer] = other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
   const first = (Math.max(1, Number(filter('page')) || 1) - 1) * SIZE;

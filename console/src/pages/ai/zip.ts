@@ -6,7 +6,7 @@ export interface SkillFile {
   /** `null`: it is not text. */
   text: string | null;
   bytes: number;
-  /** CRC-32, which tells files apart that are not text. */
+  /** CRC-32, for comparing binary files. */
   crc: number;
 }
 

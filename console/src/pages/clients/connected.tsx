@@ -22,7 +22,7 @@ const SIZE = 50;
 /** Equal processes register the same services, so the first ones name all. */
 const NAMED_BY = 3;
 
-/** What the process is called: by its services, else by its application. */
+/** The display name of a process: its services, or else its application. */
 export const titleOf = (one: Process, registered: Registered[] | undefined): string =>
   inList([...new Set(registered?.map(found => found.serviceName))]) || one.application;
 

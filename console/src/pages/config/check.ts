@@ -5,9 +5,9 @@ import { type SyntaxIssue, check } from '../../lib/checker';
 const PAUSE_MS = 100;
 
 export interface Checked {
-  /** Of the last content that was checked. */
+  /** The result of the last check. */
   issue: SyntaxIssue | null;
-  /** Whether that was this content. */
+  /** Whether the result applies to the current content. */
   isDone: boolean;
 }
 

@@ -141,14 +141,14 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const { text, original, fields, edition } = writing;
   const [review, setReview] = useState(false);
   const place = useNamespaceName()(name.namespaceId);
-  /** Others decide whether it is published. */
+  /** The change must be submitted as a proposal. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
   const publishing = usePublishing({ name, source, gray, writing, onReview: setReview });
   const { theirs, newer, isMarked, dialog } = publishing;
   const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(fields.type, writing);
   const attempt = useAttempt();
-  /** Whose lines were taken where both have changed some. */
+  /** The side that was chosen to resolve conflicts. */
   const [taken, setTaken] = useState<'mine' | 'theirs' | null>(null);
   const canReview = text !== original || theirs !== null;
   const shows = review && canReview;
@@ -316,7 +316,7 @@ function useFormat(type: string, writing: Writing) {
     setIsBusy(true);
     try {
       const formatted = await format(type, before);
-      // What was typed meanwhile stays.
+      // Preserve input typed in the meantime.
       if (formatted === null || writing.now() !== before) return;
       setLast(formatted);
       if (formatted !== before) writing.write(formatted);
@@ -339,7 +339,7 @@ interface SideProps {
   isFormatting: boolean;
   /** Whether the next step publishes; else it shows the diff. */
   isReviewed: boolean;
-  /** Others decide whether it is published. */
+  /** The change must be submitted as a proposal. */
   needsOthers: boolean;
   onGoOn: () => void;
 }
@@ -353,7 +353,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
   const { busy, error, theirs } = publishing;
   const isNew = writing.base.md5 === '';
   const isEmpty = text.trim() === '';
-  // Marks of a merge are none.
+  // Conflict markers are not reported as syntax errors.
   const issue = publishing.isMarked ? null : checked.issue;
   const isChecked = !isEmpty && !publishing.isMarked;
   // The server accepts unchanged content without a check.
@@ -394,7 +394,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
           </>
         )}
       </section>
-      {/* It keeps its place and height: the check ends after a pause in typing, just when the user reaches for the button below. */}
+      {/* Fixed position and height: the check finishes just when the user reaches for the button below. */}
       {canCheck(publishing.syntax) && (
         <section className="stack syntax">
           <h3>{t('Syntax')}</h3>

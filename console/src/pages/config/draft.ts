@@ -11,7 +11,7 @@ import type { Read } from '../../ui/editor';
  */
 const PAUSE_MS = 1_000;
 
-/** The same for the first key, so that the page soon offers to publish, ms. */
+/** The delay after the first keystroke, so that the publish button is enabled quickly, ms. */
 const FIRST_MS = 100;
 
 /** During continuous typing, the editor is read at this interval, ms. */
@@ -30,25 +30,25 @@ export interface Base {
 export interface Writing {
   /** The published content that this one began from. */
   base: Base;
-  /** That content as the editor has it. */
+  /** The base content with normalized line endings. */
   original: string;
   text: string;
   fields: Fields;
   /** Whether content or fields differ from what is published. */
   isChanged: boolean;
-  /** Grows when the page changes the content; the editor then takes it. */
+  /** Incremented when the page replaces the content, so that the editor reloads it. */
   edition: number;
-  /** Grows when the draft is published or discarded. */
+  /** Incremented when the draft is published or discarded. */
   round: number;
-  /** For the editor: something was typed. */
+  /** The editor's change callback. */
   typed: (read: Read) => void;
-  /** The content with the last key, also when it was typed just now. */
+  /** The current content, including the latest keystroke. */
   now: () => string;
   write: (text: string) => void;
   setField: (name: keyof Fields, value: string) => void;
-  /** Other content is published now; what is typed stays. */
+  /** Updates the base version and keeps the draft. */
   rebase: (base: Base) => void;
-  /** What was typed is published. */
+  /** Marks the draft as published. */
   published: (base: Base) => void;
   discard: () => void;
 }
@@ -66,7 +66,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
   const [text, show] = useState(() => begun?.text ?? plain(source.text));
-  /** As `text`, also for work that began before it was typed. */
+  /** The latest `text`, for asynchronous work that started before an edit. */
   const last = useRef(text);
   const setText = (text: string): void => {
     last.current = text;
@@ -111,7 +111,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   const save = useEffectEvent(() => {
     const text = now();
     const isChanged = text !== original || hasOtherFields;
-    // A page that only looks does not end the draft of another tab.
+    // A tab without edits must not delete another tab's draft.
     if (!isChanged && !isKept.current) return;
     isKept.current = isChanged;
     // Only a change makes a draft the newest one, not a reload of its tab.

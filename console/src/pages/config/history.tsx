@@ -24,7 +24,7 @@ import { NOW, Versions } from './versions';
 const Diff = part(() => import('../../ui/editor'), 'Diff');
 const Editor = part(() => import('../../ui/editor'), 'Editor');
 
-/** Above all numbers of rows; later rows have higher ones. */
+/** Greater than any row ID; IDs increase over time. */
 const NEWEST = 2n ** 64n;
 
 export function History({ name, published }: { name: ConfigName; published: Published }) {
@@ -62,7 +62,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
           setOne(id);
           setOther(id === now?.id ? (formal[1]?.id ?? null) : null);
         };
-        // What is published now is the newest, whatever gray versions have been published since.
+        // The current stable version sorts as the newest, even after later gray versions.
         const order = (id: string): bigint => (id === NOW || id === now?.id ? NEWEST : BigInt(id));
         const [older, newer] = order(chosen) > order(compared) ? [compared, chosen] : [chosen, compared];
         return (
@@ -90,7 +90,7 @@ export function History({ name, published }: { name: ConfigName; published: Publ
                 row={back}
                 onClose={() => setBack(null)}
                 onDone={() => {
-                  // The newest row is another one now: what it has changed is shown.
+                  // Show the diff of the new latest row.
                   setOne(null);
                   setOther(null);
                 }}
@@ -168,7 +168,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           <span className="row">
             {versions.map(row => (
               <button key={row.id} type="button" className={isProposed(row) ? 'button main' : 'button'} onClick={() => onBack(row)}>
-                {/* The sign of the content: two of one second have the same name. */}
+                {/* A content hash distinguishes versions from the same second. */}
                 {versions.length > 1 && (row === before.data ? <i className="gone" aria-hidden="true">−</i> : <i className="came" aria-hidden="true">+</i>)}
                 {actionOf(row)}
               </button>
@@ -193,7 +193,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
   );
 }
 
-/** A time for people who read it later, in any language. */
+/** A locale-independent timestamp for stored messages. */
 const stamp = (ms: number): string => new Date(ms).toLocaleString('sv-SE', { dateStyle: 'short', timeStyle: 'medium' });
 
 interface RollBackProps {
@@ -216,7 +216,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
     <Release
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
-      // A gray version that is still there keeps its present clients.
+      // An existing gray version keeps its current rule.
       changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : gray)]}
       allowed={published.rights}
       reason={t('Roll back to the version from {{time}}', { time: stamp(row.modifyTime) })}

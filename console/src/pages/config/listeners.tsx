@@ -18,7 +18,7 @@ import { UnreachableNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { Rollout } from './rollout';
 
-/** More clients are not asked for every second. */
+/** Above this number of clients, poll less often than every second. */
 const MANY = 500;
 /** Clients send a message every five seconds. After this long without one, a client may be down, ms. */
 const SILENT_MS = 15_000;
@@ -46,7 +46,7 @@ export function Listeners({ name, published }: { name: ConfigName; published: Pu
   );
 }
 
-/** `atMs`: when the clients were asked for. */
+/** `atMs`: when the listeners were fetched. */
 function All({ name, published, found, atMs }: { name: ConfigName; published: Published; found: Found; atMs: number }) {
   const { t } = useTranslation();
   const { listening, current, clients, silent } = found;

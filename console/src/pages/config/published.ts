@@ -1,4 +1,4 @@
-// What all tabs of a config's page share: its content, its gray versions, and the rights of the user.
+// State shared by the tabs of a config page: content, gray versions and permissions.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';

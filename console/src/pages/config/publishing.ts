@@ -14,7 +14,7 @@ import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
 import type { Base, Writing } from './draft';
 
-/** What another user has published. */
+/** A version published concurrently by another user. */
 interface Theirs {
   text: string;
   md5: string;
@@ -46,7 +46,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const refresh = useRefresh();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
   const [state, setState] = useState(IDLE);
-  /** What the release dialog is open with. */
+  /** The state of the open release dialog. */
   const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
   /** The dialog's input from before the conflict. */
   const [typed, setTyped] = useState<Begin>({});
@@ -56,7 +56,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   /** The published content that the draft has taken in, and may replace. */
   const base: Base = theirs ?? writing.base;
 
-  /** What was published after the draft began, unless this page has published it or has taken it in. */
+  /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
   const isUntouched = writing.text === original;
   const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
@@ -69,7 +69,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
     if (newer && isUntouched) takeNewer(newer);
   }, [newer, isUntouched]);
 
-  /** Puts the changes of both together, to be looked at. */
+  /** Merges both changes for review. */
   const mergeDraft = (text: string, now: Config | GrayVersion | null): void => {
     const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
@@ -98,7 +98,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const finish = async (sent: Sent): Promise<void> => {
     setState({ ...IDLE, busy: true });
     await refresh();
-    // Without an answer, the next change of the draft is put together with what is published.
+    // If the request fails, the next edit is merged with the published version.
     const now = await published().catch(() => null);
     setTheirs(null);
     setTyped({});
@@ -125,7 +125,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
       if (!isConflict(error)) throw error;
       const now = await published();
       if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);
-      // An earlier try has arrived, only its answer has not. The id of this one would undo nothing.
+      // An earlier attempt succeeded, but its response was lost. Reverting this release ID would have no effect.
       await sendChanges([{ ...change, md5: now.md5 }], route);
       await finish({ change });
     }
@@ -149,13 +149,13 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const onDone = async ({ answer, isProposed, startsGray, changes }: Outcome<Released>): Promise<void> => {
     if (!isProposed && !startsGray) return finish({ ...answer, change: changes[0]! });
     writing.discard();
-    // These belong to the config, not to a gray release: they stay a draft.
+    // These fields belong to the config, not to a gray release, so they remain in the draft.
     const before = changes[0]!.before?.attributes;
     if (startsGray && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
     if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
   };
 
-  /** The dialog closes over the content with both changes. What was typed is there when it opens again. */
+  /** Close the dialog to show the merged content. Its input is restored when it reopens. */
   const onConflict = async ({ why, ...rest }: Typed): Promise<void> => {
     writing.setField('why', why);
     setTyped(rest);

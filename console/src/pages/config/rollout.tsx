@@ -25,7 +25,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
   const { t } = useTranslation();
   const who = useGrayScope()(gray);
   const [asked, setAsked] = useState<Asked>(null);
-  // What a dialog shows stays as it is.
+  // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
   const addresses = [...new Set(found.clients.map(one => one.ip))].sort();

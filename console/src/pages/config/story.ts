@@ -1,4 +1,4 @@
-// What only the history knows of a gray version: why it was published, and which stable version it is based on.
+// Reads the change messages and the base version of a gray release from the history.
 
 import { type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
 import { partsOfReason } from '../../lib/reasons';
@@ -34,6 +34,6 @@ export async function storyOf(name: ConfigName, gray: GrayVersion): Promise<Stor
   const reason = joined(reasons.reverse());
   const first = since.findLast(row => row.publishType !== 'gray' && (start >= 0 || row.modifyTime > gray.modifyTime));
   if (!first || first.opType.trim() === 'I') return { reason, base: first ? '' : null };
-  // Of an update or a deletion, the row has the content from before.
+  // The history row of an update or deletion contains the previous content.
   return { reason, base: (await get<HistoryRow>('v3/console/cs/history', { ...name, nid: first.id })).content ?? '' };
 }

@@ -20,7 +20,7 @@ interface Props {
   now: HistoryRow | undefined;
   /** An earlier version with the published content, if other versions were published between them. */
   same: HistoryRow | undefined;
-  /** What is compared: by the first column, and by the second one. */
+  /** The versions selected in the From and To columns. */
   pair: [string, string];
   older: string;
   newer: string;

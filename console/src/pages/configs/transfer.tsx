@@ -59,7 +59,7 @@ interface Transferred extends Released {
   unrecognizedData?: { itemName: string }[];
 }
 
-/** The server refuses each config by itself. If a rule is the reason, the whole release needs another route. */
+/** The server rejects configs individually. If an approval rule is the cause, the whole release needs another mode. */
 function unlessRuled(told: Transferred): Transferred {
   const ruled = told.failData?.find(one => isApprovalText(one.message ?? ''));
   if (ruled) throw new Refusal(403, ruled.message!);
@@ -96,7 +96,7 @@ function GoalFields({ label, among, goal, canStop = true, onChange }: { label: s
 /** Configs that a list names. */
 const LISTED_MAX = 200;
 
-/** What overwrites configs: the namespace, and how to read the new content of each. */
+/** The target namespace of an overwrite, and a loader for each config's new content. */
 interface Incoming {
   namespaceId: string;
   read: (item: Item) => Promise<Version>;
@@ -173,7 +173,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   );
 }
 
-/** The release of an import or a copy. What could not be written is listed afterwards. */
+/** The release dialog for an import or clone. Failed configs are listed afterwards. */
 function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred> & { incoming?: Incoming } & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
@@ -200,7 +200,7 @@ export function Import({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const { own, first = '' } = useWritable(true);
   const [chosen, setGoal] = useState<Goal>();
-  /** `turn` tells a file from an earlier one with the same name. */
+  /** `turn` distinguishes files with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
   const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
   const place = useNamespaceName();

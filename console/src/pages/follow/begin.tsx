@@ -1,4 +1,4 @@
-// The form that begins to follow another registry, or changes how it is followed.
+// The form that starts live sync or edits its settings.
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -13,10 +13,10 @@ import { understood } from '../import/said';
 import { PlannedWrites } from './plan';
 import { FOLLOW } from './status';
 
-/** What the server says if another cluster follows the registry. */
+/** The server error when another cluster already syncs with the registry. */
 const TAKEN = /is already syncing with that registry/;
 
-/** With `now`, the same registry is followed in another way. */
+/** With `now`, the form edits the running sync. */
 export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
@@ -33,7 +33,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const change = (change: Partial<typeof typed>): void => setTyped({ ...typed, ...change });
   const submit = (event: FormEvent): void => {
     event.preventDefault();
-    // The same registry is followed already.
+    // Sync with this registry is already running.
     if (now) void begin();
     else void send<Plan>(`${FOLLOW}/plan`, setPlan);
   };

@@ -1,4 +1,4 @@
-// Who still uses the other registry.
+// The remaining clients of the remote registry.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';

@@ -2,7 +2,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { useSession } from '../../session';
 
-/** The way to the import of a whole registry, for those who may do it: a button, or a line of text. */
+/** A button or text link to the import page, for users with permission. */
 export function FromNacos({ isLine }: { isLine?: boolean }) {
   const { t } = useTranslation();
   const session = useSession();

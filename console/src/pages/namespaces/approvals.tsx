@@ -58,7 +58,7 @@ interface RulesProps {
   onClose: () => void;
 }
 
-/** The server takes no more. */
+/** The server's limit. */
 const APPROVALS_MAX = 10;
 
 function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesProps) {
@@ -137,7 +137,7 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   const others = present.administrators.filter(one => one !== user);
   const isStuck = others.length < needed;
   const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: Route): Promise<Released> => {
-    // These routes have no dry run. The dialog asks for one after a refusal, to learn what is allowed.
+    // These routes have no dry run. The dialog requests one after a rejection, to determine the allowed modes.
     if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw new Refusal(403, 'others must approve this change first');
     if (dryRun) return {};
     if (propose) return { proposal: (await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id };
@@ -171,7 +171,7 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   );
 }
 
-/** For a lower rule that too few administrators could approve. */
+/** Explains how to relax a rule when too few administrators can approve. */
 export function WayOut({ needed, canSkipApproval }: { needed: number; canSkipApproval: boolean }) {
   const { t } = useTranslation();
   return (

@@ -69,7 +69,7 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
       onDo={async form => {
         if (!query.data) return STAY;
         await remove('v3/console/core/namespace', { namespaceId, emergencyReason: text(form, 'emergency') || undefined }).catch(async (error: unknown) => {
-          // It may have got a rule meanwhile.
+          // An approval rule may have been added in the meantime.
           await query.refetch();
           throw error;
         });

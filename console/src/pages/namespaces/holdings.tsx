@@ -1,4 +1,4 @@
-// What a namespace holds, counted by kind.
+// Resource counts of a namespace, by kind.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';

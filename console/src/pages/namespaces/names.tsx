@@ -63,7 +63,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
     const [id, namespaceName] = [text(form, 'id'), text(form, 'name')];
     const known = new Set(id ? [] : (await listed()).map(one => one.namespace));
     await post(PATH, { customNamespaceId: id, namespaceName, namespaceDesc: text(form, 'about') });
-    // The answer does not say the ID that the server has chosen.
+    // The response does not include the generated ID.
     return id || (await listed()).find(one => !known.has(one.namespace) && one.namespaceShowName === namespaceName)!.namespace;
   };
   return (
@@ -103,7 +103,7 @@ export function NewNamespace({ onClose }: { onClose: () => void }) {
   );
 }
 
-/** More configs than a server takes at once are copied in parts. */
+/** Clone in batches to stay within the server's limit. */
 const AT_ONCE = 1_000;
 
 async function copy(from: string, to: string): Promise<void> {

@@ -194,7 +194,7 @@ function Colours({ settings: { namespaceId, colour } }: { settings: NamespaceSet
   const { t } = useTranslation();
   const attempt = useAttempt();
   const refresh = useRefresh();
-  /** What is shown until the server has it. Arrow keys choose one after the other, so the requests wait for each other. */
+  /** The optimistic value. Arrow keys change it in quick succession, so requests are serialized. */
   const [pending, setPending] = useState<{ colour: Colour | ''; saved: Promise<void> } | null>(null);
   const names = { '': t('No color'), red: t('Red'), orange: t('Orange'), green: t('Green'), blue: t('Blue'), purple: t('Purple') };
   const choose = (wanted: Colour | ''): void => {

@@ -1,4 +1,4 @@
-// Rules for approvals in words, and what they mean for the people of a namespace.
+// Displays approval rules and their effects.
 
 import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
@@ -14,10 +14,10 @@ import { inList, punct } from '../../lib/punctuation';
 import { AI_RULE_GROUPS, APPROVALS, type Line, type Outlook, approversOf, isForAll, linesOf, strictest } from '../../lib/rules';
 import '../../styles/namespaces.css';
 
-/** Whether this user has the role for emergencies. The server tells it for any config. */
+/** Whether the user has the emergency role. The server reports this for any config. */
 export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
 
-/** What these rules would mean. The answer has them as `about`, since an earlier one stays until the next has come. */
+/** Previews the rules. The result includes them as `about`, because the previous result is kept while loading. */
 export const useOutlook = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
   useQuery({ queryKey: ['approvals', namespaceId, rules], queryFn: async () => ({ ...(await get<Outlook>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })), about: rules }), placeholderData: keepPreviousData, enabled });
 
@@ -26,7 +26,7 @@ function useApprovals(): (count: number) => string {
   return count => t('{{count}} approvals', { count });
 }
 
-/** For a column of the list. */
+/** A short summary for the namespace list. */
 export function useRulesInShort(): (rules: readonly Rule[]) => string {
   const { t } = useTranslation();
   const approvals = useApprovals();
@@ -38,7 +38,7 @@ export function useRulesInShort(): (rules: readonly Rule[]) => string {
   };
 }
 
-/** What a rule covers. */
+/** Describes the scope of a rule. */
 export function useCovered(): (line: Line) => string {
   const { t } = useTranslation();
   return line => {
@@ -75,7 +75,7 @@ export const someOf = (names: readonly string[]): string => inList(names.length 
 
 type Known = Outlook & { about: readonly Rule[] };
 
-/** Who could approve what a rule covers. The author is one of them, and does not count. */
+/** The eligible approvers for a rule. They include the author, whose approval does not count. */
 export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const { t } = useTranslation();
   const names = approversOf(line, outlook.about, outlook);
@@ -89,7 +89,7 @@ export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   );
 }
 
-/** What the rules leave open, and what may lock people or programs out. Without `saysLocked`, the page names the way out itself. */
+/** Warns of uncovered groups and of locking out users or API clients. If `saysLocked` is false, the caller shows the lockout warning. */
 export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outlook: Known; saysLocked?: boolean; onCoverAi: () => void }) {
   const { t } = useTranslation();
   const { about: rules, administrators, leftOpen, warnings, programs } = outlook;
@@ -112,7 +112,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
           </Link>
         </div>
       )}
-      {/* The other warnings of the server are said above, beside their rules. */}
+      {/* The other server warnings are shown above, next to their rules. */}
       {warnings.filter(one => one.includes('feature level')).map(one => (
         <p key={one} className="warn">
           {sentence(inOwnWords(one))}

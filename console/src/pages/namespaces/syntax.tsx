@@ -1,4 +1,4 @@
-// What happens to configs of a namespace that have a syntax error.
+// The syntax check settings of a namespace.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
@@ -26,7 +26,7 @@ const read = (lines: string): Rules['patterns'] =>
       return { dataId: line.slice(0, Math.max(at, 0)), mode: line.slice(at + 1) as Mode };
     });
 
-/** For a column of the list. */
+/** A short summary for the namespace list. */
 export function useSyntaxInShort(): (rules: Rules) => string {
   const { t } = useTranslation();
   return ({ mode, patterns }) => {
@@ -35,7 +35,7 @@ export function useSyntaxInShort(): (rules: Rules) => string {
   };
 }
 
-/** What happens in each mode. */
+/** Labels for the modes. */
 export function useModes(): Record<Mode, string> {
   const { t } = useTranslation();
   return { off: t('Publish without checking'), warn: t('Publish with a warning'), refuse: t('Reject') };

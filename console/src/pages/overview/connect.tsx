@@ -88,8 +88,8 @@ async function hasClients(newest: ConfigName[], isAdministrator: boolean): Promi
 }
 
 /**
- * Whether no application has connected yet, and how to say that one needs no help. The server only knows who is
- * connected now, so the browser remembers that it has seen one. `services` and `configs` are missing until they are known.
+ * Whether no application has connected yet, and a function that dismisses the help. The server knows only current connections,
+ * so the browser remembers earlier ones. `services` and `configs` are undefined while loading.
  */
 export function useIsUnused(services: number | undefined, configs: ConfigName[] | undefined): [boolean, () => void] {
   const { cluster, isAdministrator } = useSession();

@@ -26,7 +26,7 @@ export const idOf = ({ namespaceId, groupName, name }: Lost | ServiceHit): strin
 export const dismiss = ({ namespaceId, groupName, name }: Lost): Promise<unknown> =>
   remove('v3/console/rnacos/services/lost', { namespaceId, groupName, serviceName: name });
 
-/** The server names some at a time. */
+/** The server lists them in batches. */
 export async function dismissAll(): Promise<void> {
   for (;;) {
     const { lost = [] } = await get<Found>('v3/console/rnacos/services', { withInstances: true, pageNo: 1, pageSize: 1 });
@@ -62,7 +62,7 @@ export function LostFacts({ one }: { one: Lost }) {
 /** Maximum number of configs that are named. */
 const READ_MAX = 5;
 
-/** What is known of the last instance of a lost service: its process can no longer be asked. */
+/** The recorded details of a lost service's last instance. */
 export function LastInstance({ of: { lastAddress, configs = [] } }: { of: Lost }) {
   const { t } = useTranslation();
   const links = configs.slice(0, READ_MAX).map(one => (

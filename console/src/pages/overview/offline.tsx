@@ -8,7 +8,7 @@ import { useRights } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useBringOnline } from '../../ui/online';
 
-/** More instances are hardly those of one machine, and are not asked for. */
+/** Fetch limit: more instances are unlikely to be on one machine. */
 const OF_MACHINE_MAX = 100;
 
 export function OfflineInstances({ count }: { count: number }) {
@@ -16,7 +16,7 @@ export function OfflineInstances({ count }: { count: number }) {
   const rights = useRights();
   const attempt = useAttempt();
   const bringOnline = useBringOnline();
-  // Without an answer there is no button; the list says what has failed.
+  // On failure, hide the button; the instance list reports the error.
   const { data: all = [] } = useQuery({
     queryKey: ['machines', 'out', count],
     enabled: count <= OF_MACHINE_MAX,

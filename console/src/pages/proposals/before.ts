@@ -1,4 +1,4 @@
-// What a proposal is compared with where the server keeps no content from before.
+// Finds the base of a proposal's diff when the server has not stored it.
 
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import type { AiName } from '../../lib/ai';
@@ -9,14 +9,14 @@ import { compare } from '../ai/numbers';
 /** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
-/** The stable version at a moment, or else now; `null`: there was none. */
+/** The stable version at a given time (default: now); `null` if none existed. */
 export async function generalText(name: ConfigName, atMs?: number): Promise<string | null> {
   const now = await get<Config | null>('v3/console/cs/config', { ...name });
   if (atMs === undefined) return now?.content ?? null;
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
   const next = pageItems.findLast(row => row.publishType !== 'gray' && row.modifyTime >= atMs);
   if (!next) return now?.content ?? null;
-  // Of an update or a deletion, the row has the content from before.
+  // The history row of an update or deletion contains the previous content.
   return next.opType.trim() === 'I' ? null : ((await get<HistoryRow>('v3/console/cs/history', { ...name, nid: next.id })).content ?? null);
 }
 

@@ -1,4 +1,4 @@
-// One change of a proposal: what it concerns, its attributes, its syntax and its diff.
+// One change of a proposal: target, attributes, syntax errors and diff.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
@@ -37,7 +37,7 @@ export const Title = ({ name }: { name: Proposed }) => (
   </h2>
 );
 
-/** What a change concerns, and in which namespace. */
+/** The target of a change, with its namespace. */
 export function Named({ name, isLink = false }: { name: Proposed; isLink?: boolean }) {
   const { t } = useTranslation();
   const entry = entryOf(name);
@@ -61,7 +61,7 @@ export function Named({ name, isLink = false }: { name: Proposed; isLink?: boole
   );
 }
 
-/** The rule of a gray version is shown even if it stays: it says who gets the content. */
+/** Show the gray rule even if unchanged, because it determines which clients get the content. */
 function attributesIn({ type, attributes, changedAttributes }: ProposedText, { grayName }: Proposed, isPublished: boolean): AttributeChange[] {
   // Only the new values are known of what is published, and to a node of version 0.3.
   const changed = isPublished ? undefined : changedAttributes;
@@ -71,8 +71,7 @@ function attributesIn({ type, attributes, changedAttributes }: ProposedText, { g
 }
 
 /**
- * The content that a change was based on; `undefined`: it is not known any more. What others have published since is no part of the
- * change.
+ * The base content of a change; `undefined` if no longer stored. Later publishes are not part of the diff.
  */
 function madeFrom({ live, liveMd5, base, earlier, isOutdated }: ProposedText, name: Proposed, { phase }: Proposal): string | null | undefined {
   if (phase === 'open') return isOutdated ? (base ?? live) : earlier ? earlier.content : live;

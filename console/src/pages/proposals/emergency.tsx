@@ -18,7 +18,7 @@ import { Rules } from './rules';
 
 interface Props {
   proposal: Proposal;
-  /** Of the revision that is shown. */
+  /** From the displayed revision. */
   texts: ProposedText[];
   onReadAgain: () => Promise<void>;
 }
@@ -71,7 +71,7 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
   const { data: canSkipApproval } = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => canSkipApprovalIn(namespaceId) });
   const lower = async (): Promise<void> => {
     const now = (await get<Proposal[]>(PROPOSALS, { id })).find(one => one.id === id);
-    // Otherwise rules that were set meanwhile would be lost. The page then says what has happened.
+    // Do not overwrite rules that were changed concurrently. The page reports the conflict.
     if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
       await put(APPROVALS, { namespaceId, rules: JSON.stringify(rules), emergencyReason: why.trim() });
       await close(id, author === user, EMERGENCY_RULES);

@@ -4,7 +4,7 @@ import type { TFunction } from 'i18next';
 import type { Resource } from '../../lib/proposals';
 import type { AttributeChange } from '../../lib/release';
 
-/** All but the contents, by the names that are shown. What does not exist is off and empty. */
+/** Attributes by display name. A missing resource counts as disabled and empty. */
 function factsOf(t: TFunction, resource: Resource | undefined): Map<string, string> {
   const { description = '', tags = [], owner = '', isDisabled, isPublic, labels = {}, versions = [] } = resource ?? {};
   const states = { draft: t('draft'), online: t('online'), offline: t('offline') };

@@ -1,4 +1,4 @@
-// Above a proposal: what blocks it, when it will be published, and its outcome.
+// Notices above a proposal: blockers, schedule and outcome.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';

@@ -1,4 +1,4 @@
-// One proposal: the diffs, who would get them, what others say, and the next step.
+// The proposal page: diffs, affected clients, comments and actions.
 
 import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useState } from 'react';
@@ -27,7 +27,7 @@ export function ProposalPage() {
   const { t } = useTranslation();
   const { id = '' } = useParams();
   const refresh = useRefresh();
-  // Without a copy from an earlier visit, which would be shown as changed at once.
+  // Do not cache: a stale copy would immediately be reported as updated.
   const query = useQuery({ queryKey: ['proposals', id], queryFn: () => find(id), refetchInterval: 10_000, gcTime: 0 });
   const [readings, setReadings] = useState(0);
   const readAgain = (): Promise<void> => refresh().then(() => setReadings(before => before + 1));
@@ -49,7 +49,7 @@ function useTexts({ id, phase, isOutdated, configs }: Proposal, revision: number
   const queryFn = async (): Promise<ProposedText[] | null> => {
     const texts = await get<ProposedText[]>(`${PROPOSALS}/texts`, { id });
     const now = await find(String(id));
-    // The server does not call an ended proposal outdated, but a new one is made on the present content, too.
+    // The server never marks a closed proposal as outdated, but proposing it again also requires a rebase.
     if (now?.revision === revision) return phase === 'open' ? texts : texts.map((one, at) => ({ ...one, isOutdated: one.liveMd5 !== configs[at]!.oldMd5 }));
     client.setQueryData(['proposals', String(id)], now);
     return null;
@@ -132,7 +132,7 @@ function One({ proposal, onReadAgain }: { proposal: Proposal; onReadAgain: () =>
   );
 }
 
-/** Leads to the page where the change can be proposed again. */
+/** Links to the page where the change can be proposed again. */
 function Again({ name }: { name: Proposed }) {
   const { t } = useTranslation();
   const entry = entryOf(name);

@@ -17,7 +17,7 @@ const Editor = part(() => import('../../ui/editor'), 'Editor');
 /** Maximum number of configs that can be edited in one dialog. */
 const EDITED_MAX = 20;
 
-/** `onRevised`: what the page shows is old. */
+/** `onRevised`: called when the page must reload the proposal. */
 export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Proposal; texts: ProposedText[]; onRevised: () => Promise<void>; onClose: () => void }) {
   const { t } = useTranslation();
   const [changes, setChanges] = useState<Change[] | null>(null);
@@ -28,7 +28,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
   const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
   const [first] = useState(drafts);
   const [edition, setEdition] = useState(0);
-  /** What was typed and not read yet. */
+  /** Pending editor input. */
   const [reads] = useState(() => new Map<number, Read>());
   const now = (): string[] => drafts.map((draft, at) => reads.get(at)?.() ?? draft);
   const isMarked = drafts.some(hasMarks);

@@ -1,4 +1,4 @@
-// Beside the diffs of a proposal: the decisions that this user can make, and what has happened to it.
+// The side panel of a proposal: available actions and timeline.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';

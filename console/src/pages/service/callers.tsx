@@ -159,7 +159,7 @@ function Calls({ found }: { found: Neighbours }) {
   );
 }
 
-/** Before a service loses its last instances: who would notice. */
+/** The callers affected if a service loses its last instances. */
 export function Noticed({ service, isCutOff }: { service: ServiceName; isCutOff: boolean }) {
   const { t } = useTranslation();
   const { data } = useNeighbours(service);

@@ -119,7 +119,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
   );
 }
 
-/** Since when a service fails, as far as the server knows. */
+/** When the service became unhealthy, if known. */
 export const failingSince = (instances: { healthy: boolean; enabled: boolean; sinceMs?: number | null }[]): number | undefined => {
   const since = instances.flatMap(one => (one.enabled && !one.healthy && one.sinceMs ? [one.sinceMs] : []));
   return since.length > 0 ? Math.min(...since) : undefined;

@@ -8,7 +8,7 @@ import { Empty, Loaded } from '../../ui/loaded';
 
 const SIZE = 100;
 
-/** What people have changed of a service and its instances. */
+/** The audit log of a service and its instances. */
 export function Changes({ service }: { service: ServiceName }) {
   const { t } = useTranslation();
   const { namespaceId, groupName, serviceName } = service;

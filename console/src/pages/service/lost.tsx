@@ -11,7 +11,7 @@ import { Time } from '../../ui/parts';
 import { LastInstance, LostLine, idOf } from '../overview/lost';
 import { Cause } from './cause';
 
-/** Above the list of services. `unnamed`: how many the server has counted, but not named. */
+/** A notice above the service list. `unnamed`: the number of lost services that the server did not list. */
 export function LostList({ lost, unnamed }: { lost: Lost[]; unnamed: number }) {
   const { t } = useTranslation();
   if (lost.length === 0 && unnamed === 0) return null;

@@ -26,7 +26,7 @@ interface Described {
   clusterMap: Record<string, ClusterSet>;
 }
 
-/** `name=value` lines, as people write metadata. */
+/** Parses metadata from `name=value` lines. */
 const lines = (metadata: Record<string, string>): string =>
   Object.entries(metadata)
     .map(([name, value]) => `${name}=${value}`)
@@ -46,8 +46,8 @@ const fromLines = (text: string): Record<string, string> =>
   );
 
 /**
- * What `MetadataField` makes of the newest metadata. Lines cannot hold every name and value, so what was typed is
- * compared with what the same lines would have given untouched.
+ * Applies the edits in `MetadataField` to the latest metadata. The line format is lossy, so the input is compared with a round
+ * trip of the original.
  */
 export function metadataOf(form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> {
   const typed = form.get('metadata') as string;
@@ -66,7 +66,7 @@ export function MetadataField({ metadata }: { metadata: Record<string, string> }
   );
 }
 
-/** What is done, which is not always what is set. */
+/** The effective health check, which may differ from the configured one. */
 function useCheckText(): (kind: string, ephemeral: boolean) => string {
   const { t } = useTranslation();
   const { healthChecks = 'all' } = useSession();
@@ -155,7 +155,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
-        // The same kind keeps its path and headers.
+        // Keep the path and headers if the type is unchanged.
         const healthChecker = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
         await put('v3/console/ns/service/cluster', {
           ...service,
@@ -189,7 +189,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
 function Values({ service, found, canWrite }: { service: ServiceName; found: Described; canWrite: boolean }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  /** What the fields began with; others may have changed it since then. */
+  /** Initial form values, for merging concurrent changes. */
   const [{ shown, count }, show] = useState({ shown: found, count: 0 });
   const [told, setTold] = useState('');
   const save = async (form: FormData): Promise<void> => {

@@ -25,14 +25,14 @@ function useChoice(stages: string[]): [writable: string[], set: (keys: string[],
   return [writable, set];
 }
 
-/** One tick is for all environments: an address that is kept in production must not be overwritten in staging. */
+/** One checkbox covers all environments: an address that is preserved in production must not be overwritten in staging. */
 export function MayDiffer({ name, stages }: { name: string; stages: string[] }) {
   const { t } = useTranslation();
   const settings = useNamespaceSettings();
   const place = useNamespaceName();
   const attempt = useAttempt();
   const [writable, set] = useChoice(stages);
-  /** What the box shows until the server has it. */
+  /** The optimistic checkbox state. */
   const [wanted, setWanted] = useState<boolean | null>(null);
   const keeping = stages.filter(id => settings(id).mayDiffer.includes(name));
   // Configs are rarely promoted to the first environment.

@@ -1,4 +1,4 @@
-// What an opened row shows: the keys that differ, the ways to the next environments, and what publishing would change.
+// An expanded row: differing keys, promotion buttons and a preview.
 
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, Suspense, useEffect, useMemo, useRef } from 'react';
@@ -21,7 +21,7 @@ const Editor = part(() => import('../../ui/editor'), 'Editor');
 interface Props {
   row: Row;
   stages: string[];
-  /** The way that is chosen for the page. */
+  /** The source and target selected on the page. */
   from: string;
   to: string;
   /** `null`: the contents are compared as a whole. */
@@ -58,7 +58,7 @@ export function Inside({ row, stages, from, to, keys, differing, onPromote }: Pr
   );
 }
 
-/** What promoting a config would change. With the same namespace twice, its content there. */
+/** Previews a promotion. If source and target are equal, shows the content. */
 function Texts({ row, from, to }: { row: Row; from: string; to: string }) {
   const { t } = useTranslation();
   const place = useNamespaceName();

@@ -29,7 +29,7 @@ export const Key = ({ name }: { name: string }) => (
 interface Props {
   row: Row;
   stages: string[];
-  /** Of each environment; `null` where the config is missing. */
+  /** One per environment; `null` where the config is missing. */
   keys: (Keys | null)[];
   differing: string[];
 }
@@ -79,7 +79,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
                 </td>
                 {values.map((value, at) => (
                   <td key={stages[at]} className={keys[at] ? 'mono' : 'mono no-phone'} data-column={place(stages[at]!)}>
-                    {/* Letters tell which of the masked values are the same. */}
+                    {/* Equal masked values get the same letter. */}
                     {value !== undefined && isCovered && !isShown && <Letter number={[...new Set(values.filter(one => one !== undefined))].indexOf(value)} />}
                     {value !== undefined ? revealed(isShown ? value : safe[at]!) : keys[at] ? <span className="warn">{t('missing')}</span> : '–'}
                   </td>

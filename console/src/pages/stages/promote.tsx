@@ -34,7 +34,7 @@ const AT_ONCE = 10;
 
 /** Configs that were deleted meanwhile are left out. */
 async function plan(names: readonly ConfigName[], to: string, signal: AbortSignal, onRead: (count: number) => void): Promise<Plan[]> {
-  // Not those that the page knows: a colleague may just have added a key.
+  // Bypass the cache: another user may have just added a key.
   const settings = await readSettings();
   const plans: Plan[] = [];
   for (let at = 0; at < names.length; at += AT_ONCE) {
@@ -47,7 +47,7 @@ async function plan(names: readonly ConfigName[], to: string, signal: AbortSigna
   return plans;
 }
 
-/** Type and key belong to the content. The other attributes of an existing config stay, unless they are asked for. */
+/** The type and encrypted data key go with the content. Other attributes of an existing config are copied only on request. */
 function changeFor({ source, target, text }: Plan, to: string, withAttributes: boolean): Change {
   const attributes = target && !withAttributes ? { type: source.type, encryptedDataKey: source.encryptedDataKey } : attributesOf(source);
   return changeOf({ ...source, namespaceId: to }, target, text ?? source.content, attributes);
@@ -58,7 +58,7 @@ const changesSomething = (change: Change): boolean => change.before?.content !==
 interface Props {
   names: readonly ConfigName[];
   to: string;
-  /** What exists in the target stays as it is. */
+  /** Skip configs that exist in the target. */
   onlyNew?: boolean;
   onDone?: () => unknown;
   onClose: () => void;
@@ -71,7 +71,7 @@ export function Promote({ names, to, onlyNew = false, onDone, onClose }: Props) 
   const [read, setRead] = useState(0);
   const [withAttributes, setWithAttributes] = useState(false);
   const [isForced, setIsForced] = useState(false);
-  // What is published must be what was shown, so only a conflict reads the contents again.
+  // The published content must match the preview, so refetch only after a conflict.
   const query = useQuery({ queryKey: ['bring', id], queryFn: ({ signal }) => plan(names, to, signal, setRead), staleTime: 'static', gcTime: 0 });
   const plans = useMemo(() => query.data?.filter(one => !onlyNew || !one.target), [query.data, onlyNew]);
   const [changes, hasOtherAttributes] = useMemo(() => {

@@ -16,7 +16,7 @@ interface Delivery {
   changes: number;
   troubles: number;
   isAccepted: boolean;
-  /** `null`: there was no answer. */
+  /** `null` if there was no response. */
   status: number | null;
   error: string;
   tookMs: number;

@@ -27,7 +27,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
   const formNames = useFormNames();
   const refresh = useRefresh();
   const [format, setFormat] = useState(hook?.form ?? 'plain');
-  /** `null`: no box is ticked, which the server would take for all kinds. */
+  /** `null` if nothing is selected, because the server treats an empty list as all kinds. */
   const [kinds, setKinds] = useState<string[] | null>(hook?.kinds ?? []);
   const save = async (form: FormData): Promise<void> => {
     if (!kinds) throw new Error(t('Select at least one event type.'));
@@ -58,7 +58,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
           ))}
         </select>
       </Field>
-      {/* JSON has no sentences. */}
+      {/* The JSON format has no localized text. */}
       {format !== 'plain' && (
         <Field name={t('Message language')}>
           <select name="language" defaultValue={hook ? hook.language : i18n.language.slice(0, 2)}>
@@ -80,7 +80,7 @@ export function HookForm({ hook, onSecret, onClose }: { hook: Hook | null; onSec
   );
 }
 
-/** With all boxes ticked the list is empty, so that the webhook also hears of kinds that later versions add. */
+/** If all are selected, send an empty list, which includes event kinds added in later versions. */
 function Kinds({ chosen, onChoose }: { chosen: string[] | null; onChoose: (kinds: string[] | null) => void }) {
   const { t } = useTranslation();
   const names = useKindNames();

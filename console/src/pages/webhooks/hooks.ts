@@ -12,7 +12,7 @@ export interface Hook {
   host: string;
   form: string;
   language?: string;
-  /** None: all. */
+  /** Empty means all. */
   kinds: string[];
   namespaceId: string;
   groupName: string;

@@ -1,4 +1,4 @@
-// What the server finds for the text in the palette. Each search has a small bound.
+// Server-side searches for the command palette, each with a small result limit.
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
 import { type ConfigHit, type Lost, type MachineInstance, type Page, type Params, type ServiceHit, get } from '../../api';
@@ -8,7 +8,7 @@ import { best, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { useNamespaceName } from '../namespace';
 
-/** Maximum number of names of a kind that are asked for; the best of them are shown. */
+/** Maximum number of results fetched per kind; the best are shown. */
 const ASKED = 30;
 const CONTENTS = 4;
 /** A shorter text is in nearly every config. */
@@ -50,7 +50,7 @@ export function useFinds(text: string, isRested: boolean): Finds {
     staleTime: 5_000,
     retry: false,
   });
-  /** What any reading of the text finds, if each word is in its name or its place. `namesOf` has the name first. */
+  /** Results for all interpretations of the query where every word matches the name or location. `namesOf` returns the name first. */
   const byWords = async <One extends { namespaceId: string }>(ask: (params: Params & { name: string }) => Promise<One[]>, namesOf: (one: One) => string[]): Promise<One[]> => {
     const found = (await Promise.all(readings.map(reading => ask({ ...reading, pageNo: 1, pageSize: ASKED })))).flat();
     const once = new Map(found.map(one => [JSON.stringify([one.namespaceId, namesOf(one)]), one]));

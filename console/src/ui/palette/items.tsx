@@ -44,7 +44,7 @@ interface Wanted {
   verb: Verb;
   text: string;
   finds: Finds;
-  /** Of the page behind the palette. */
+  /** Refers to the page behind the palette. */
   here: string;
 }
 
@@ -80,7 +80,7 @@ const where = (namespaceId: string, more: string): ReactNode => (
 
 const ofPage = ({ to, name, within }: KnownPage): Item => ({ id: `page ${to}`, title: name, hint: within, to });
 
-/** By reason, number, author or what they change; open ones first. */
+/** Matches by reason, number, author or target; open proposals first. */
 function useFoundProposals(text: string): Item[] {
   const { t } = useTranslation();
   const titleOf = useTitleOf();

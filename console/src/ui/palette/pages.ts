@@ -10,7 +10,7 @@ export interface KnownPage extends PageLink {
   within: string;
 }
 
-/** What people may type for a page, in both languages, whichever one the console speaks. */
+/** Search keywords for pages, in both languages regardless of the UI language. */
 const WORDS: Record<string, string> = {
   '/': 'overview home dashboard 概览 首页',
   '/configs': 'configs configuration import export clone 配置 导入 导出',

@@ -22,7 +22,7 @@ import { SHOWN_MAX } from './preview';
 /** A config, or one of its gray versions. */
 export type Target = ConfigName & { grayName?: string };
 
-/** The clients of this many configs are asked for. */
+/** Maximum number of configs whose listeners are fetched. */
 const WATCHED_MAX = 20;
 /** Changes that the question before an undo lists. */
 const LISTED_MAX = 50;
@@ -94,7 +94,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
   const { t } = useTranslation();
   const notify = useNotify();
   const go = useNavigate();
-  /** What stays as it is, as far as the server has told. */
+  /** Changes that the server reported as not revertible. */
   const [staying, setStaying] = useState<Step[]>([]);
   const [end, setEnd] = useState<NoWayBack | null>(null);
   const isKnown = Boolean(made.changes?.length);

@@ -1,22 +1,22 @@
-// What the rules allow a user to do with a release, determined by dry runs.
+// Determines the allowed release modes with dry runs.
 
 import { Refusal } from '../../api';
 import type { ConfigRights } from '../../lib/published';
 import { type Route, needsApproval } from '../../lib/release';
 
 export interface Outlook<Answer> {
-  /** Dry runs do not say how many must approve: `approvals` is 1 if any must. */
+  /** Dry runs do not report the required count, so `approvals` is 1 if any are needed. */
   rights: ConfigRights;
-  /** The answer to a dry run by the usual route: publishing, or else proposing. */
+  /** The dry run result for the default mode: publish, or else propose. */
   dry?: Answer;
-  /** Why the server would refuse that route. */
+  /** Why the server would reject that mode. */
   obstacle?: Refusal;
 }
 
 /** Any reason will do for a dry run. */
 const DRY: Route = { reason: '', dryRun: true };
 
-/** Whether the same request would fail again. A node that does not answer may do so in a moment. */
+/** Whether the error is permanent. An unreachable node may recover. */
 const isFinal = (error: unknown): error is Refusal => error instanceof Refusal && error.status >= 200 && error.status < 500;
 
 export async function lookAhead<Answer>(send: (route: Route) => Promise<Answer>, canWrite: boolean): Promise<Outlook<Answer>> {

@@ -1,4 +1,4 @@
-// A config that an undo leaves as it is: what is published now, and the way to its history.
+// A config that Undo skips: shows its current version and links to its history.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense } from 'react';
@@ -18,7 +18,7 @@ const Diff = part(() => import('../editor'), 'Diff');
 interface Props {
   name: ConfigName;
   grayName?: string;
-  /** What the release has made of it, if the page knows. */
+  /** The result of the release, if known. */
   released?: Change;
   isShown: boolean;
   onLeave: () => void;

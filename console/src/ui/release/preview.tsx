@@ -1,4 +1,4 @@
-// What a release changes: contents, attributes, syntax errors, and who does not get it.
+// The release preview: content, attributes, syntax errors and unaffected clients.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
@@ -132,7 +132,7 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
   const place = useNamespaceName()(namespaceId);
   const isRefused = useIsRefused(change, Boolean(issue) && !isSame);
   const siblings = shows ? all.filter(one => one.namespaceId === namespaceId && one.groupName === groupName && one.dataId === dataId) : [];
-  // The heading says who gets a gray version.
+  // The heading already shows the gray rule.
   const changed = changedAttributes(change).filter(one => one.live !== '' || !one.name.startsWith('gray'));
   return (
     <section className="release-change">

@@ -1,4 +1,4 @@
-// The time at which a proposal is published by itself: chosen in the zone of the browser, sent in ms since 1970.
+// The scheduled time of a proposal: entered in the browser's time zone, sent in ms since 1970.
 
 import i18next from 'i18next';
 import { useState } from 'react';
@@ -12,7 +12,7 @@ export type When = ReturnType<typeof partsOf>;
 
 export const isSet = ({ day, time }: When): boolean => day !== '' || time.trim() !== '';
 
-/** Without a day, it is today. */
+/** The date defaults to today. */
 function read({ day, time }: When): number | undefined {
   const clock = timeOf(time);
   return clock === undefined ? undefined : msOf(day || partsOf(Date.now()).day, clock);
