@@ -1,7 +1,7 @@
 // Requests to the server. The session is a cookie that counts only with the header below (src/http/console/session.rs).
 
 import i18next from 'i18next';
-import { inOwnWords } from './i18n/server';
+import { localizeMessage } from './i18n/server';
 import type { Permission } from './lib/rights';
 
 export type Params = Record<string, string | number | boolean | undefined | null>;
@@ -10,7 +10,7 @@ export type Params = Record<string, string | number | boolean | undefined | null
 const ENDED = /user not found|token (expired|invalid)|unknown user|log in again/i;
 
 /** An error response, or a request without a response. */
-export class Refusal extends Error {
+export class ApiError extends Error {
   /** The session has ended. */
   readonly needsLogin: boolean;
   readonly isForbidden: boolean;
@@ -24,7 +24,7 @@ export class Refusal extends Error {
   ) {
     const needsLogin = status === 401 || (status === 403 && ENDED.test(said));
     const isForbidden = status === 403 && /authorization failed/i.test(said);
-    super(isForbidden ? i18next.t('You do not have permission to do this. An administrator can grant it under Access.') : inOwnWords(said));
+    super(isForbidden ? i18next.t('You do not have permission to do this. An administrator can grant it under Access.') : localizeMessage(said));
     this.needsLogin = needsLogin;
     this.isForbidden = isForbidden;
   }
@@ -36,14 +36,14 @@ type Again = () => Promise<boolean>;
 let logInAgain: Again = () => Promise.resolve(false);
 
 /** Sets the handler for an expired session. */
-export function whenEnded(again: Again): void {
+export function onSessionExpired(again: Again): void {
   logInAgain = again;
 }
 
 let warned: (text: string) => void = () => {};
 
 /** Sets the handler for warnings that the server returns with a successful change. Returns a function that removes it. */
-export function whenWarned(notify: (text: string) => void): () => void {
+export function onServerWarning(notify: (text: string) => void): () => void {
   warned = notify;
   return () => (warned = () => {});
 }
@@ -70,7 +70,7 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
   try {
     response = await fetch(`${base()}${path}${query}`, request);
   } catch {
-    throw new Refusal(0, i18next.t('The server is not responding.'));
+    throw new ApiError(0, i18next.t('The server is not responding.'));
   }
   if (response.ok) {
     const warning = response.headers.get('X-Rnacos-Warning');
@@ -85,14 +85,14 @@ async function send(method: string, path: string, params: Params, body?: BodyIni
 /** Authentication errors from these routes go directly to the caller. */
 const OF_LOGINS = /^v3\/(auth\/user\/(login|admin)|console\/rnacos\/session)$/;
 
-async function refusal(response: Response): Promise<Refusal> {
+async function refusal(response: Response): Promise<ApiError> {
   const text = await response.text();
   try {
     const told = JSON.parse(text) as { message?: string; data?: unknown; code?: number };
     const reason = typeof told.data === 'string' && told.data !== '' ? told.data : told.message;
-    return new Refusal(response.status, reason ?? text, told.code);
+    return new ApiError(response.status, reason ?? text, told.code);
   } catch {
-    return new Refusal(response.status, text || `${response.status}`);
+    return new ApiError(response.status, text || `${response.status}`);
   }
 }
 
@@ -102,7 +102,7 @@ async function ask<T>(method: string, path: string, params: Params = {}, body?: 
   // Some Nacos errors have HTTP status 200.
   if (told.code !== undefined && told.code !== 0 && told.code !== 200) {
     const reason = (told.data as { reason?: string } | null)?.reason;
-    throw new Refusal(response.status, [told.message ?? String(told.code), reason].filter(Boolean).join(': '), told.code);
+    throw new ApiError(response.status, [told.message ?? String(told.code), reason].filter(Boolean).join(': '), told.code);
   }
   return told.data;
 }
@@ -360,10 +360,10 @@ export interface Member {
   /** Usage of each capacity limit. Empty if the node is unreachable or runs an older version. */
   shares: { of: string; used: number; max: number }[];
   /** Periods in which the serving node could not reach this member, oldest first. Not reported by version 0.3. */
-  silences?: Silence[];
+  silences?: NodeOutage[];
 }
 
-export interface Silence {
+export interface NodeOutage {
   fromMs: number;
   /** `null` while it lasts. */
   toMs: number | null;

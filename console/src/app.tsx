@@ -1,7 +1,7 @@
 import { type Query, useQueryClient } from '@tanstack/react-query';
 import { useEffect, useRef } from 'react';
 import { useLocation, useNavigate } from 'react-router';
-import { Refusal } from './api';
+import { ApiError } from './api';
 import { keepDraftsOf } from './lib/drafts';
 import { Login, LoginAgain, Setup } from './pages/login';
 import { Pages } from './routes';
@@ -38,7 +38,7 @@ export function App() {
       client.getQueryCache().subscribe(event => {
         const { state, queryKey } = event.query as Query;
         if (event.type !== 'updated' || event.action.type !== 'error' || queryKey[0] === 'session') return;
-        if (state.error instanceof Refusal && state.error.status === 0) {
+        if (state.error instanceof ApiError && state.error.status === 0) {
           void client.invalidateQueries({ queryKey: ['session'] }, { cancelRefetch: false });
         }
       }),

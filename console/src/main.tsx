@@ -2,7 +2,7 @@ import { QueryClient, QueryClientProvider } from '@tanstack/react-query';
 import { StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
 import { HashRouter } from 'react-router';
-import { Refusal } from './api';
+import { ApiError } from './api';
 import { App } from './app';
 import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/clicks';
@@ -13,7 +13,7 @@ const client = new QueryClient({
   defaultOptions: {
     queries: {
       // Retry only network errors and HTTP 503.
-      retry: (count, error) => count < 2 && error instanceof Refusal && (error.status === 0 || error.status === 503),
+      retry: (count, error) => count < 2 && error instanceof ApiError && (error.status === 0 || error.status === 503),
       staleTime: 2_000,
       refetchOnWindowFocus: true,
     },

@@ -2,7 +2,7 @@ import { type QueryClient, useQuery, useQueryClient } from '@tanstack/react-quer
 import i18next from 'i18next';
 import { createContext, useContext, useEffect, useState } from 'react';
 import { type Kind, Rights } from './lib/rights';
-import { type Namespace, Refusal, type Session, get, whenEnded } from './api';
+import { type Namespace, ApiError, type Session, get, onSessionExpired } from './api';
 
 export const SessionContext = createContext<Session | null>(null);
 
@@ -32,7 +32,7 @@ export function useSessionQuery() {
       const now = await get<Session>('v3/console/rnacos/session', { active: Date.now() - touchedMs < USED_MS });
       const before = client.getQueryData<Session>(['session']);
       // A node that has just started does not know its users for a moment. There is an administrator, so wait.
-      if (now.needsSetup && before && !before.needsSetup) throw new Refusal(503, i18next.t('The node is starting.'));
+      if (now.needsSetup && before && !before.needsSetup) throw new ApiError(503, i18next.t('The node is starting.'));
       return now;
     },
     refetchInterval: ({ state }) => (state.error || state.data?.needsSetup ? 2_000 : 15_000),
@@ -52,7 +52,7 @@ export function useLastSession(now: Session | undefined): { shown: Session | nul
   if (isOpen && last !== now) setLast(now);
   const user = last?.user;
   useEffect(() => {
-    whenEnded(async () => {
+    onSessionExpired(async () => {
       await client.refetchQueries({ queryKey: ['session'] }, { cancelRefetch: false });
       const next = await loggedIn(client);
       return next.user === user;

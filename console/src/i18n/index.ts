@@ -1,7 +1,7 @@
 import i18next, { type PostProcessorModule } from 'i18next';
 import { initReactI18next } from 'react-i18next';
 import { en } from './en';
-import { learnChinese } from './server';
+import { loadChineseMessages } from './server';
 
 /** English texts are the keys; `zh.ts` has each of them, which a test checks. */
 export type Language = 'en' | 'zh-CN';
@@ -47,7 +47,7 @@ async function applyLanguage(): Promise<void> {
 }
 
 /** If these translations fail to load, server messages stay in English. */
-const loadServerMessages = (): Promise<void> => (wanted() === 'zh-CN' ? learnChinese().catch(() => undefined) : Promise.resolve());
+const loadServerMessages = (): Promise<void> => (wanted() === 'zh-CN' ? loadChineseMessages().catch(() => undefined) : Promise.resolve());
 
 /** Resolves when the first page can be rendered. It does not wait for the translations of server messages. */
 export function initLanguage(): Promise<void> {
@@ -55,7 +55,7 @@ export function initLanguage(): Promise<void> {
   return applyLanguage();
 }
 
-export function speak(language: Language): void {
+export function setLanguage(language: Language): void {
   localStorage.setItem('language', language);
   void loadServerMessages().then(applyLanguage);
 }

@@ -2,7 +2,7 @@ import { readFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import i18next from 'i18next';
 import { beforeAll, expect, test } from 'vitest';
 import { findSyntaxIssue } from '../lib/check';
-import { inOwnWords, learnChinese } from './server';
+import { localizeMessage, loadChineseMessages } from './server';
 import { zh } from './zh';
 import { server } from './zh/server';
 
@@ -68,13 +68,13 @@ const said = new Set(
 
 beforeAll(async () => {
   await i18next.init({ lng: 'zh-CN', keySeparator: false, nsSeparator: false, resources: { 'zh-CN': { translation: zh } } });
-  await learnChinese();
+  await loadChineseMessages();
 });
 
 test('every message of the server that a page can show is translated', () => {
   expect(said.size).toBeGreaterThan(100);
   const isChinese = (text: string) => /\p{Script=Han}/u.test(text);
-  expect([...said].filter(text => !isChinese(inOwnWords(text.replaceAll('{}', '7'))))).toEqual([]);
+  expect([...said].filter(text => !isChinese(localizeMessage(text.replaceAll('{}', '7'))))).toEqual([]);
 });
 
 test('every translation has a message, or is a part of one', () => {
@@ -86,16 +86,16 @@ test('every translation has a message, or is a part of one', () => {
 });
 
 test('values stay, and those that are messages are translated too', () => {
-  expect(inOwnWords("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
-  expect(inOwnWords('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew it; the new files are loaded without a restart')).toBe(
+  expect(localizeMessage("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
+  expect(localizeMessage('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew it; the new files are loaded without a restart')).toBe(
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
   );
-  expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');
-  expect(inOwnWords('something new')).toBe('Something new');
+  expect(localizeMessage('Code: 403, Message: token expired!.')).toBe('登录已过期');
+  expect(localizeMessage('something new')).toBe('Something new');
 });
 
 test('syntax errors of the server are Chinese in all their parts', () => {
-  const told = (why: string) => inOwnWords(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
+  const told = (why: string) => localizeMessage(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
   expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
   expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
   expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');
@@ -120,6 +120,6 @@ test('syntax errors that the browser finds are told in Chinese', () => {
     ['json', '{}}'],
     ['toml', 'a ='],
   ];
-  const told = texts.map(([type, text]) => [text, inOwnWords(findSyntaxIssue(type, text)?.message ?? '')]);
+  const told = texts.map(([type, text]) => [text, localizeMessage(findSyntaxIssue(type, text)?.message ?? '')]);
   expect(told.filter(([, words]) => !/\p{Script=Han}/u.test(words!))).toEqual([]);
 });

@@ -1,7 +1,7 @@
 // Localizes server messages. The API keeps its English messages, which clients may parse.
 
 import i18next from 'i18next';
-import { tidy } from '../lib/format';
+import { formatMessage } from '../lib/format';
 
 /** Marks a translation key, so that the translation test finds it. */
 const say = (text: string): string => text;
@@ -27,7 +27,7 @@ const WORDS: [RegExp, string][] = [
 /** All messages of the server in Chinese, the most specific ones first. Only pages in Chinese load them. */
 let chinese: [RegExp, string][] = [];
 
-export async function learnChinese(): Promise<void> {
+export async function loadChineseMessages(): Promise<void> {
   const [{ server }, { syntax }] = await Promise.all([import('./zh/server'), import('./zh/syntax')]);
   const literal = (text: string) => text.replace(/[.*+?^${}()|[\]\\]/g, '\\$&');
   const all = Object.entries({ ...server, ...syntax }).sort(([one], [other]) => other.length - one.length);
@@ -49,12 +49,12 @@ function inChinese(said: string): string {
 }
 
 /** Returns the localized message, or the original if there is no translation. */
-export function inOwnWords(said: string): string {
+export function localizeMessage(said: string): string {
   const plain = said.replace(/^Code: \d+, Message: (.*?)\.?$/s, '$1').trim();
   for (const [pattern, text] of WORDS) {
     const found = pattern.exec(plain);
-    const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [name, name === 'reason' ? inOwnWords(value) : value]);
+    const values = Object.entries(found?.groups ?? {}).map(([name, value]) => [name, name === 'reason' ? localizeMessage(value) : value]);
     if (found) return i18next.t(text, Object.fromEntries(values) as Record<string, string>);
   }
-  return tidy(i18next.language === 'zh-CN' ? inChinese(plain) : plain);
+  return formatMessage(i18next.language === 'zh-CN' ? inChinese(plain) : plain);
 }

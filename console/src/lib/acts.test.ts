@@ -1,6 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
-import { ACTS, actOf, notesOf, targetOf } from './acts';
+import { ACTION_LABELS, actionLabelOf, notesOf, targetOf } from './acts';
 
 test('a row leads to what it is about', () => {
   expect(targetOf({ action: 'config.publish', target: 'prod:a:b:config/shop:x.yaml' })).toEqual({
@@ -26,7 +26,7 @@ test('a row leads to what it is about', () => {
 test('a row says what happened to an instance or a variant', () => {
   const of = (action: string, target: string) => {
     const notes = notesOf(targetOf({ action, target }), ms => new Date(ms).toISOString());
-    return [actOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])))];
+    return [actionLabelOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])))];
   };
   const pay = 'public:core:naming/pay';
   expect(of('instance.update', `${pay} 10.0.0.1:80:DEFAULT (taken out)`)).toEqual(['Instance taken offline', '10.0.0.1:80']);
@@ -54,7 +54,7 @@ test('settings are told in words, and never as they are stored', () => {
   const of = (kind: string, target: string) => {
     const row = { action: 'switch.set', kind, target };
     const notes = notesOf(targetOf(row), String).map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])));
-    return [targetOf(row).name, actOf(row), ...notes];
+    return [targetOf(row).name, actionLabelOf(row), ...notes];
   };
   expect(of('syntaxRule', 'syntax:prod={"mode":"refuse","patterns":[]}')).toEqual(['prod', 'Syntax check changed', 'syntax errors are rejected']);
   expect(of('syntaxRule', 'syntax:prod=...')).toEqual(['prod', 'Syntax check changed']);
@@ -74,5 +74,5 @@ test('every action of the server has words', () => {
   const source = readFileSync('../crates/domain/src/kinds/action.rs', 'utf8');
   const actions = [...source.matchAll(/"([a-z]+\.[a-z]+)"/g)].map(found => found[1]!);
   expect(actions.length).toBeGreaterThan(20);
-  expect([...new Set(actions)].filter(action => !(action in ACTS))).toEqual([]);
+  expect([...new Set(actions)].filter(action => !(action in ACTION_LABELS))).toEqual([]);
 });

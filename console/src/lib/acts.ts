@@ -10,7 +10,7 @@ import { inList } from './punctuation';
 const say = (text: string): string => text;
 
 /** Action labels, keyed by API name. */
-export const ACTS: Record<string, string> = {
+export const ACTION_LABELS: Record<string, string> = {
   'config.publish': say('Config published'),
   'config.remove': say('Config deleted'),
   'namespace.create': say('Namespace created'),
@@ -68,7 +68,7 @@ export const ACTS: Record<string, string> = {
 };
 
 /** Only administrators get rows with these actions. */
-export const isOfAdministrators = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
+export const isAdminOnlyAction = (action: string): boolean => /^(user|role|permission|logins|token|audit|webhook|limit|follow)\./.test(action);
 
 /** The fields of an audit row that determine its action. */
 type Row = Pick<AuditRow, 'action' | 'target' | 'kind' | 'namespaceId' | 'isEmergency' | 'name' | 'version'>;
@@ -108,9 +108,9 @@ const CLEARER: [RegExp, string][] = [
 ];
 
 /** The translation key for the action of a row. */
-export function actOf({ action, target, kind = '', isEmergency, version }: Row): string {
+export function actionLabelOf({ action, target, kind = '', isEmergency, version }: Row): string {
   const clearer = CLEARER.find(([pattern]) => pattern.test(`${action} ${target}`))?.[1];
-  return clearer || (isEmergency && IN_EMERGENCY[action]) || (version && OF_VERSIONS[action]) || OF_SETTINGS[kind] || ACTS[action] || action;
+  return clearer || (isEmergency && IN_EMERGENCY[action]) || (version && OF_VERSIONS[action]) || OF_SETTINGS[kind] || ACTION_LABELS[action] || action;
 }
 
 /** Details of a target other than its name. */

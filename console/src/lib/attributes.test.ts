@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Config, HistoryRow } from '../api';
-import { attributesOf, attributesThen } from './attributes';
+import { attributesOf, historicalAttributes } from './attributes';
 
 const config: Config = {
   id: '7',
@@ -34,5 +34,5 @@ test('a copy has all that is beside the text, also what this page does not know'
 
 test('what an old row of the history does not have stays as it is', () => {
   const row = { attributes: { type: 'text', appName: '', encryptedDataKey: 'OLD' } } as unknown as HistoryRow;
-  expect(attributesThen(row, config)).toEqual({ type: 'text', appName: '', encryptedDataKey: 'OLD', desc: 'about', configTags: '', copy: true });
+  expect(historicalAttributes(row, config)).toEqual({ type: 'text', appName: '', encryptedDataKey: 'OLD', desc: 'about', configTags: '', copy: true });
 });

@@ -18,6 +18,6 @@ export function attributesOf(version: Config | GrayVersion | null | undefined): 
 }
 
 /** The attributes of an earlier version. Old rows of the history have some of them; the others stay as they are. */
-export function attributesThen(row: HistoryRow, current: Config | GrayVersion | null | undefined): Params {
+export function historicalAttributes(row: HistoryRow, current: Config | GrayVersion | null | undefined): Params {
   return { ...attributesOf(current), ...row.attributes, copy: true };
 }

@@ -1,7 +1,7 @@
 // Rolling back a config change: finds the version to publish instead.
 
 import { type Config, type ConfigName, type HistoryRow, type Page, get } from '../api';
-import { attributesThen } from './attributes';
+import { historicalAttributes } from './attributes';
 import { type ConfigRights, nameOf, rightsTo } from './published';
 import { type Change, changeOf, changedAttributes } from './release';
 import { replaced } from './rolled';
@@ -10,7 +10,7 @@ import { version } from './versions';
 /** Rows of the history that are searched; the server returns no more in one page. */
 const ROWS_MAX = 500;
 
-export interface Way {
+export interface RollbackPlan {
   /** Restores the previous content, or deletes the config if there was none. */
   change: Change;
   /** The number of later changes, which are reverted too. */
@@ -21,7 +21,7 @@ export interface Way {
 }
 
 /** Whether the config already matches the rollback target. */
-export const isBack = ({ change }: Way): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
+export const matchesRollback = ({ change }: RollbackPlan): boolean => change.before?.content === change.after?.content && changedAttributes(change).length === 0;
 
 /** The version before the published one. After a roll-back, that is the one before the content that was published again. */
 function before(formal: HistoryRow[], publishedMd5: string): HistoryRow | undefined {
@@ -31,7 +31,7 @@ function before(formal: HistoryRow[], publishedMd5: string): HistoryRow | undefi
 }
 
 /** The rollback of the last change, or of the change at the time of an audit row. `null`: there is none. */
-export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | null> {
+export async function planRollback(config: ConfigName, atMs?: number): Promise<RollbackPlan | null> {
   const name = nameOf(config);
   const [now, { pageItems }, rights] = await Promise.all([
     get<Config | null>('v3/console/cs/config', { ...name }),
@@ -43,7 +43,7 @@ export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | 
     const target = before(formal, now.md5);
     if (!target) return null;
     const found = await version(name, target.id);
-    return { change: changeOf(name, now, found.content ?? '', attributesThen(found, now)), later: 0, target, rights };
+    return { change: changeOf(name, now, found.content ?? '', historicalAttributes(found, now)), later: 0, target, rights };
   }
   const at = atMs === undefined ? 0 : formal.findIndex(one => one.modifyTime === atMs);
   const row = formal[at];
@@ -51,6 +51,6 @@ export async function wayBack(config: ConfigName, atMs?: number): Promise<Way | 
   const isNew = row.opType.trim() === 'I';
   // The history row of an update or deletion contains the previous content.
   const found = isNew ? row : await get<HistoryRow>('v3/console/cs/history', { ...name, nid: row.id });
-  const change = changeOf(name, now, isNew ? null : (found.content ?? ''), attributesThen(found, now));
+  const change = changeOf(name, now, isNew ? null : (found.content ?? ''), historicalAttributes(found, now));
   return { change, later: at, target: isNew ? undefined : formal[at + 1], rights };
 }

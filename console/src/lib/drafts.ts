@@ -123,7 +123,7 @@ const ofAllTabs = (at: string): number[] =>
     .map(one => Number(one.slice(at.length + 1)))
     .sort((one, other) => one - other);
 
-export function keep(name: DraftName, draft: Draft | null): void {
+export function saveDraft(name: DraftName, draft: Draft | null): void {
   if (hasLoggedOut(name.user)) return;
   const at = key(name);
   const packed = draft && pack(draft);
@@ -144,7 +144,7 @@ export function keep(name: DraftName, draft: Draft | null): void {
   });
 }
 
-export function kept(name: DraftName): Draft | null {
+export function loadDraft(name: DraftName): Draft | null {
   dropOutlived(name.user);
   const at = key(name);
   const read = (storage: Storage, key: string): Draft | null => {
@@ -160,11 +160,11 @@ export function kept(name: DraftName): Draft | null {
 const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
 
 /** The event on which open editors write their drafts without waiting for a pause. */
-export const KEEP_NOW = 'keepdrafts';
+export const FLUSH_DRAFTS = 'keepdrafts';
 
 /** The configs of which this user has a draft in this browser, also one that was begun just now. */
 export function draftsOf(user: string | null): DraftName[] {
-  dispatchEvent(new Event(KEEP_NOW));
+  dispatchEvent(new Event(FLUSH_DRAFTS));
   dropOutlived(user);
   const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
   const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);

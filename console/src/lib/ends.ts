@@ -5,18 +5,18 @@ import { diffComm } from 'node-diff3';
 const END = /\r\n?|\n/g;
 
 /** A text as the editor has it. */
-export const plain = (text: string): string => text.replace(END, '\n');
+export const normalizeLineEndings = (text: string): string => text.replace(END, '\n');
 
 /**
  * A text from the editor with the line ends of the text that it was based on. Lines that are new get the end that most lines of
  * `original` have.
  */
-export function withEndsOf(original: string, edited: string): string {
+export function restoreLineEndings(original: string, edited: string): string {
   const ends = original.match(END) ?? [];
   const usual = mostFrequent(ends);
-  const lines = plain(edited).split('\n');
+  const lines = normalizeLineEndings(edited).split('\n');
   if (ends.every(end => end === usual)) return lines.join(usual);
-  const kept = keptEnds(plain(original).split('\n'), ends, lines);
+  const kept = keptEnds(normalizeLineEndings(original).split('\n'), ends, lines);
   return lines.map((line, at) => (at === lines.length - 1 ? line : line + (kept[at] ?? usual))).join('');
 }
 

@@ -47,12 +47,12 @@ function told(at: Date, language: string, now: Date, time: (at: Date) => string)
 }
 
 /** The full timestamp with its time zone, for tooltips. */
-export const whole = (ms: number): string => (ms ? new Date(ms).toString() : '');
+export const fullTimestamp = (ms: number): string => (ms ? new Date(ms).toString() : '');
 
 const DAYS = ['Sun', 'Mon', 'Tue', 'Wed', 'Thu', 'Fri', 'Sat'];
 
 /** A time that the user has set: with its day and zone, since its readers may be elsewhere, and how far away it is. */
-export function ahead(ms: number, language: string, now = new Date()): string {
+export function formatSchedule(ms: number, language: string, now = new Date()): string {
   const at = new Date(ms);
   const east = -at.getTimezoneOffset();
   const [hours, minutes] = [Math.floor(Math.abs(east) / 60), Math.abs(east) % 60];
@@ -66,7 +66,7 @@ export function ahead(ms: number, language: string, now = new Date()): string {
 }
 
 /** A message of the server for a page: with a capital letter, unless it begins with a name, and with quotes for its backticks. */
-export const tidy = (said: string): string =>
+export const formatMessage = (said: string): string =>
   said
     .replace(/`([^`]+|`)`/g, '“$1”')
     .replace(/(?<=, found |而不是 )[-.:,[\]{}]+$/, '“$&”')
@@ -74,7 +74,7 @@ export const tidy = (said: string): string =>
 
 /** Formats a server message as a complete sentence. */
 export function sentence(said: string): string {
-  const text = tidy(said.trim());
+  const text = formatMessage(said.trim());
   return text === '' || /[.!?。！？]$/.test(text) ? text : `${text}${/\p{Script=Han}/u.test(text) ? '。' : '.'}`;
 }
 

@@ -1,6 +1,6 @@
 // Cluster events visible to the user: changes, services that lost all instances, unreachable nodes and logins.
 
-import { type AuditRow, type Lost, type Member, type Params, type Silence, get } from '../api';
+import { type AuditRow, type Lost, type Member, type Params, type NodeOutage, get } from '../api';
 import { AI_KINDS } from './ai';
 import { matches } from './rights';
 
@@ -19,11 +19,11 @@ export interface Login {
   node: number;
 }
 
-export type Happening = { atMs: number } & (
+export type ActivityEvent = { atMs: number } & (
   | { act: AuditRow; loss?: undefined; login?: undefined; member?: undefined }
   | { loss: Loss; isBack: boolean; act?: undefined; login?: undefined; member?: undefined }
   | { login: Login; act?: undefined; loss?: undefined; member?: undefined }
-  | { member: Member; silence: Silence; isBack: boolean; act?: undefined; loss?: undefined; login?: undefined }
+  | { member: Member; silence: NodeOutage; isBack: boolean; act?: undefined; loss?: undefined; login?: undefined }
 );
 
 /** Filter categories, each with its audit row kinds. */
@@ -41,7 +41,7 @@ export const KINDS = {
 export type Kind = keyof typeof KINDS;
 
 /** The filter for events. Omitted fields match everything. */
-export interface Wanted {
+export interface ActivityFilter {
   fromMs?: number;
   /** The exclusive end of the period. */
   toMs?: number;
@@ -55,36 +55,36 @@ export interface Wanted {
 }
 
 /** Event types other than changes that the user may see. */
-export interface Sees {
+export interface EventVisibility {
   losses: boolean;
   logins: boolean;
   nodes: boolean;
 }
 
 /** The pagination cursor: an audit row ID, and a timestamp for other events. */
-export interface Older {
+export interface ActivityCursor {
   below: number;
   beforeMs?: number;
 }
 
-export interface Happened {
+export interface ActivityPage {
   /** Newest first. */
-  all: Happening[];
+  all: ActivityEvent[];
   /** The page is full, and there are older changes. */
   hasMore: boolean;
   /** Set if the server has not looked at all rows. */
-  older: Older | null;
+  older: ActivityCursor | null;
 }
 
-export const paramsOf = ({ kind, ...rest }: Wanted): Params => ({ ...rest, kind: kind && KINDS[kind].join(',') });
+export const paramsOf = ({ kind, ...rest }: ActivityFilter): Params => ({ ...rest, kind: kind && KINDS[kind].join(',') });
 
 const has = (part = '', ...texts: string[]): boolean => texts.some(text => matches(`*${part.toLowerCase()}*`, text.toLowerCase()));
 
-async function changes(wanted: Wanted, pageSize: number, below?: number): Promise<{ items: AuditRow[]; next: number | null }> {
+async function changes(wanted: ActivityFilter, pageSize: number, below?: number): Promise<{ items: AuditRow[]; next: number | null }> {
   return wanted.kind === 'logins' ? { items: [], next: null } : get(ACTIVITY, { ...paramsOf(wanted), pageSize, below });
 }
 
-async function losses({ fromMs = 0, kind = 'services', part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+async function losses({ fromMs = 0, kind = 'services', part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'services' || user || action || emergency) return [];
   const all = await get<Loss[]>('v3/console/rnacos/services/lost', { fromMs });
   return all
@@ -93,7 +93,7 @@ async function losses({ fromMs = 0, kind = 'services', part, user, namespaceId, 
 }
 
 /** Applications log in all the time, so among other events only failed logins are shown, unless one asks for a user. */
-async function logins({ kind, part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+async function logins({ kind, part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
   if ((kind && kind !== 'logins') || namespaceId || action || emergency) return [];
   const found = await get<{ logins: Login[] }>('v3/console/rnacos/access/logins');
   return found.logins
@@ -101,7 +101,7 @@ async function logins({ kind, part, user, namespaceId, action, emergency }: Want
     .map(login => ({ atMs: login.atMs, login }));
 }
 
-async function silences({ kind = 'administration', part, user, namespaceId, action, emergency }: Wanted): Promise<Happening[]> {
+async function silences({ kind = 'administration', part, user, namespaceId, action, emergency }: ActivityFilter): Promise<ActivityEvent[]> {
   if (kind !== 'administration' || user || namespaceId || action || emergency) return [];
   const members = await get<Member[]>('v3/console/rnacos/members');
   return members
@@ -110,11 +110,11 @@ async function silences({ kind = 'administration', part, user, namespaceId, acti
 }
 
 /** At most `size` changes, and the other events of the time that they span. */
-export async function happened(wanted: Wanted, sees: Sees, size: number, from?: Older): Promise<Happened> {
+export async function fetchActivity(wanted: ActivityFilter, sees: EventVisibility, size: number, from?: ActivityCursor): Promise<ActivityPage> {
   const [{ items, next }, ...others] = await Promise.all([changes(wanted, size, from?.below), sees.losses ? losses(wanted) : [], sees.logins ? logins(wanted) : [], sees.nodes ? silences(wanted) : []]);
   const hasMore = items.length >= size && next !== null;
   const fromMs = hasMore ? items.at(-1)!.atMs : (wanted.fromMs ?? 0);
   const toMs = Math.min(wanted.toMs ?? Infinity, from?.beforeMs ?? Infinity);
-  const all = [...items.map((act): Happening => ({ atMs: act.atMs, act })), ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs)];
+  const all = [...items.map((act): ActivityEvent => ({ atMs: act.atMs, act })), ...others.flat().filter(one => one.atMs >= fromMs && one.atMs < toMs)];
   return { all: all.sort((one, other) => other.atMs - one.atMs), hasMore, older: next === null ? null : { below: next, beforeMs: fromMs } };
 }

@@ -18,10 +18,10 @@ export async function change(service: ServiceName, { ip, port, clusterName, ephe
 }
 
 /** An instance and its service, in one. */
-export type Placed = ServiceName & Instance;
+export type ServiceInstance = ServiceName & Instance;
 
 /** Brings instances online or takes them offline in one request. `seconds` limits the time offline. */
-export async function enable(all: Placed[], enabled: boolean, seconds = 0): Promise<void> {
+export async function enable(all: ServiceInstance[], enabled: boolean, seconds = 0): Promise<void> {
   const instances = all.map(({ namespaceId, groupName, serviceName, ip, port, clusterName }) => ({ namespaceId, groupName, serviceName, ip, port, clusterName }));
   const { count } = await put<{ count: number }>('v3/console/rnacos/instances', { enabled, instances: JSON.stringify(instances), seconds: seconds || undefined });
   if (count < all.length) throw new Error(i18next.t('Updated {{some}} of {{all}} instances. The others are no longer registered.', { some: count, all: all.length }));
@@ -32,7 +32,7 @@ export const idOf = (service: ServiceName, { ip, port, clusterName }: Instance):
   [service.namespaceId, service.groupName, service.serviceName, clusterName, ip, port].join('/');
 
 /** A truncated list of the distinct addresses. */
-export function named(addresses: string[]): string {
+export function summarizeAddresses(addresses: string[]): string {
   const all = [...new Set(addresses)].sort();
   const most = 12;
   return inList(all.slice(0, most)) + (all.length > most ? `${punct(', ')}… (${all.length})` : '');

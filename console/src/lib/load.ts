@@ -1,6 +1,6 @@
 // The load of all nodes together, for a time axis.
 
-import type { OfNode, Point } from '../pages/cluster';
+import type { NodeMetrics, Point } from '../pages/cluster';
 
 /** Points of a line. */
 export const SLOTS = 120;
@@ -8,7 +8,7 @@ export const SLOTS = 120;
 export type Measure = Exclude<keyof Point, 'atMs'>;
 
 /** Sum of all nodes for each part of a span; `null` where no node has a point. */
-export function sums(nodes: OfNode[], measures: Measure[], startMs: number, spanMs: number): (number | null)[] {
+export function sums(nodes: NodeMetrics[], measures: Measure[], startMs: number, spanMs: number): (number | null)[] {
   const slots = Array.from({ length: SLOTS }, (): number | null => null);
   for (const { points } of nodes) {
     const own = new Map<number, number[]>();

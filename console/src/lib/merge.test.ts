@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { choose, hasMarks, merge } from './merge';
+import { resolveConflicts, hasConflictMarkers, merge } from './merge';
 
 const names = { mine: 'yours', theirs: 'theirs' };
 
@@ -12,8 +12,8 @@ test('changes of one line are both shown', () => {
   const merged = merge('a\nmine\nc', 'a\nb\nc', 'a\ntheirs\nc', names);
   expect(merged.conflicts).toBe(1);
   expect(merged.text).toContain('<<<<<<< theirs\ntheirs\n=======\nmine\n>>>>>>> yours');
-  expect(hasMarks(merged.text)).toBe(true);
-  expect(hasMarks('title\n===\n')).toBe(false);
+  expect(hasConflictMarkers(merged.text)).toBe(true);
+  expect(hasConflictMarkers('title\n===\n')).toBe(false);
 });
 
 test('changes of neighbouring lines go together', () => {
@@ -22,7 +22,7 @@ test('changes of neighbouring lines go together', () => {
   // A line that both have changed stays a conflict.
   const some = merge('A\nb\nmine', 'a\nb\nc', 'a\nB\ntheirs', names);
   expect(some.conflicts).toBe(1);
-  expect([choose(some.text, 'mine'), choose(some.text, 'theirs')]).toEqual(['A\nb\nmine', 'A\nB\ntheirs']);
+  expect([resolveConflicts(some.text, 'mine'), resolveConflicts(some.text, 'theirs')]).toEqual(['A\nb\nmine', 'A\nB\ntheirs']);
 });
 
 test('lines that were added or removed beside a change are left to choose', () => {
@@ -62,8 +62,8 @@ test('no line is lost, and none comes twice', () => {
 
 test('one of two texts is chosen at all marks at once', () => {
   const { text } = merge('a\nmine\nc\nd\nlast', 'a\nb\nc\nd\ne', 'a\ntheirs\nc\nd\nend', names);
-  expect(choose(text, 'mine')).toBe('a\nmine\nc\nd\nlast');
-  expect(choose(text, 'theirs')).toBe('a\ntheirs\nc\nd\nend');
+  expect(resolveConflicts(text, 'mine')).toBe('a\nmine\nc\nd\nlast');
+  expect(resolveConflicts(text, 'theirs')).toBe('a\ntheirs\nc\nd\nend');
   const { text: removed } = merge('a\nc', 'a\nb\nc', 'a\nB\nc', names);
-  expect([choose(removed, 'mine'), choose(removed, 'theirs')]).toEqual(['a\nc', 'a\nB\nc']);
+  expect([resolveConflicts(removed, 'mine'), resolveConflicts(removed, 'theirs')]).toEqual(['a\nc', 'a\nB\nc']);
 });

@@ -66,10 +66,10 @@ function changesOf(before: string[], after: string[], isMine: boolean): Change[]
   return found.map(({ buffer1: [from, count], buffer2 }) => ({ from, to: count === buffer2[1] ? from + count : NaN, isMine }));
 }
 
-export const hasMarks = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);
+export const hasConflictMarkers = (text: string): boolean => /^(<{7} |={7}$|>{7} )/m.test(text);
 
 /** Resolves all conflicts in favour of one side. */
-export function choose(text: string, whose: 'mine' | 'theirs'): string {
+export function resolveConflicts(text: string, whose: 'mine' | 'theirs'): string {
   return text.replace(/^<{7} [^\n]*\n([^]*?)^={7}\n([^]*?)^>{7} [^\n]*(\n|$)/gm, (_, theirs: string, mine: string, end: string) => {
     const chosen = whose === 'mine' ? mine : theirs;
     return end === '' ? chosen.replace(/\n$/, '') : chosen;

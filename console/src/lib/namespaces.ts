@@ -53,4 +53,4 @@ export function useIsRefused({ namespaceId, dataId }: ConfigName, hasSyntaxError
 }
 
 /** Marks keys as environment-specific, or unmarks them. Concurrent changes of other keys are kept. */
-export const letDiffer = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });
+export const setEnvironmentKeys = (namespaceId: string, keys: string[], may: boolean): Promise<unknown> => put(SETTINGS, { namespaceId, [may ? 'allow' : 'forbid']: JSON.stringify(keys) });

@@ -1,7 +1,7 @@
 import { expect, test, vi } from 'vitest';
 import { type Proposal, type ProposedText, namesOf, successorOf, waitingFor, waitsFor } from './proposals';
 import { stepOf } from './release';
-import { changesOf, renewed } from './renewed';
+import { changesOf, rebasedContent } from './renewed';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -34,9 +34,9 @@ test('a rejection waits for its author until it is read or old', () => {
 test('an outdated text is made anew with what others have published', () => {
   const text: ProposedText = { content: 'a\nB\nc\n', type: 'text', live: 'a\r\nb\r\nc\r\nd\r\n', liveMd5: '5', base: 'a\nb\nc\n', attributes: { desc: 'x' }, isOutdated: true };
   const names = { mine: 'proposed', theirs: 'published' };
-  expect(renewed(text, names)).toBe('a\nB\nc\nd\n');
-  expect(renewed({ ...text, live: null }, names)).toBe('a\nB\nc\n');
-  expect(renewed({ ...text, isOutdated: false }, names)).toBe('a\nB\nc\n');
+  expect(rebasedContent(text, names)).toBe('a\nB\nc\nd\n');
+  expect(rebasedContent({ ...text, live: null }, names)).toBe('a\nB\nc\n');
+  expect(rebasedContent({ ...text, isOutdated: false }, names)).toBe('a\nB\nc\n');
   const config = { namespaceId: 'public', groupName: 'g', dataId: 'a', grayName: '', oldMd5: '4', newMd5: '6' };
   const name = { namespaceId: 'public', groupName: 'g', dataId: 'a', md5: '5' };
   expect(changesOf([config], [text], ['a\nB\nc\nd\n']).map(stepOf)).toEqual([{ ...name, type: 'text', content: 'a\r\nB\r\nc\r\nd\r\n', desc: 'x' }]);

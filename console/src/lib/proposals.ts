@@ -108,10 +108,10 @@ export const EMERGENCY = 'Its texts were published in an emergency.';
 export const EMERGENCY_RULES = 'Its rules were set in an emergency.';
 
 /** The last comment of the user who has ended a proposal. */
-export const lastWords = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
+export const closingComment = ({ comments, endedBy, endedMs }: Proposal): Proposal['comments'][number] | undefined => comments.findLast(one => one.user === endedBy && one.atMs <= endedMs);
 
 /** Whether it was published in an emergency. To the server, it is rejected or withdrawn. */
-export const isEmergencyPublished = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && lastWords(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
+export const isEmergencyPublished = (one: Proposal): boolean => (one.phase === 'rejected' || one.phase === 'withdrawn') && closingComment(one)?.text === (one.rules ? EMERGENCY_RULES : EMERGENCY);
 
 export const canApprove = (one: Proposal, user: string | null): boolean =>
   one.phase === 'open' && one.canPublish && user !== null && !one.editors.includes(user) && !one.approvals.includes(user);

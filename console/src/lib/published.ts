@@ -75,7 +75,7 @@ export interface Listeners {
 export const listenersOf = (name: ConfigName): Promise<Listeners> => get('v3/console/rnacos/configs/listeners', { ...name });
 
 /** How many clients have received one version. */
-export interface Spread {
+export interface DeliveryStatus {
   have: number;
   all: number;
   /** Addresses that get it, and do not have it yet. */
@@ -85,7 +85,7 @@ export interface Spread {
 }
 
 /** For the stable version, or for one gray version. Clients of other versions are counted in `apart`. */
-export function spreadOf({ listening, current, onVariant = 0, clients }: Listeners, grayName = ''): Spread {
+export function deliveryStatusOf({ listening, current, onVariant = 0, clients }: Listeners, grayName = ''): DeliveryStatus {
   const addresses = (some: Listener[]): string[] => [...new Set(some.map(one => one.ip))];
   const own = clients.filter(one => one.variant === grayName);
   const late = own.filter(one => !one.isCurrent);

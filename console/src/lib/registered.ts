@@ -1,7 +1,7 @@
 // The registrations, subscriptions and config listeners of a client's connections.
 
 import { useQueries, useQuery } from '@tanstack/react-query';
-import { type ConfigName, Refusal, get } from '../api';
+import { type ConfigName, ApiError, get } from '../api';
 import { type Process, moduleOf } from './processes';
 
 export interface Registered {
@@ -16,7 +16,7 @@ async function ofClient(what: 'publish' | 'subscribe', clientId: string): Promis
   try {
     return await get<Registered[]>(`v3/admin/ns/client/${what}/list`, { clientId });
   } catch (error) {
-    if (error instanceof Refusal && error.status === 404) return [];
+    if (error instanceof ApiError && error.status === 404) return [];
     throw error;
   }
 }

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { aboutOf, idsOf, plainOf } from './registry';
+import { errorFieldOf, idsOf, rootCauseOf } from './registry';
 
 test('an error stands beside the field that has to be corrected', () => {
   for (const [said, about] of [
@@ -13,13 +13,13 @@ test('an error stands beside the field that has to be corrected', () => {
     ['an import is already running: wait for it to finish, or cancel it', 'form'],
     ['remote registry: rnacos cluster 17 is already syncing with that registry; use --take-over to sync from this cluster instead', 'form'],
   ] as const) {
-    expect(aboutOf(said), said).toBe(about);
+    expect(errorFieldOf(said), said).toBe(about);
   }
 });
 
 test('people read the reason alone', () => {
-  expect(plainOf('remote registry: access denied: Code: 403, Message: login failed because of an incorrect username or password: log in again!.')).toBe('login failed because of an incorrect username or password: log in again!');
-  expect(plainOf('no server answers at nacos:8848 (no connection)')).toBe('no server answers at nacos:8848 (no connection)');
+  expect(rootCauseOf('remote registry: access denied: Code: 403, Message: login failed because of an incorrect username or password: log in again!.')).toBe('login failed because of an incorrect username or password: log in again!');
+  expect(rootCauseOf('no server answers at nacos:8848 (no connection)')).toBe('no server answers at nacos:8848 (no connection)');
 });
 
 test('ids are separated by whatever people type', () => {

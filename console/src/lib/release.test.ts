@@ -1,10 +1,10 @@
 import { expect, test, vi } from 'vitest';
 import type { Config, GrayVersion } from '../api';
-import { ahead, sentence } from './format';
-import { type Listener, portOf, spreadOf, grayKeyFor } from './published';
+import { formatSchedule, sentence } from './format';
+import { type Listener, portOf, deliveryStatusOf, grayKeyFor } from './published';
 import { indented } from './readable';
 import { partsOfReason } from './reasons';
-import { asGray, changeOf, changedAttributes, inParts, inverse, stepOf } from './release';
+import { asGray, changeOf, changedAttributes, inBatches, inverse, stepOf } from './release';
 
 vi.hoisted(() => Object.assign(globalThis, { location: new URL('http://localhost/nacos/') }));
 
@@ -28,7 +28,7 @@ test('a trial is a new variant, and its inverse ends it', () => {
 });
 
 test('a large release is cut by the number and by the size of its texts', () => {
-  const sizes = (count: number, content: string): number[] => inParts(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
+  const sizes = (count: number, content: string): number[] => inBatches(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
   expect(sizes(2_001, 'a')).toEqual([1_000, 1_000, 1]);
   expect(sizes(3, 'a'.repeat(1_000_000))).toEqual([2, 1]);
   expect(sizes(2, 'a'.repeat(3_000_000))).toEqual([1, 1]);
@@ -37,9 +37,9 @@ test('a large release is cut by the number and by the size of its texts', () => 
 test('a client on a variant does not have the text for everyone', () => {
   const client = (ip: string, variant: string, isCurrent = true): Listener => ({ ip, variant, isCurrent, id: '', md5: '' });
   const found = { listening: 3, current: 2, onVariant: 1, clients: [client('c', '', false), client('a', 'beta'), client('b', '')], silent: [] };
-  expect(spreadOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
-  expect(spreadOf(found, 'beta')).toMatchObject({ have: 1, all: 1 });
-  expect(spreadOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({ have: 4_989, all: 5_000 });
+  expect(deliveryStatusOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
+  expect(deliveryStatusOf(found, 'beta')).toMatchObject({ have: 1, all: 1 });
+  expect(deliveryStatusOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({ have: 4_989, all: 5_000 });
 });
 
 test('what the server adds to a reason is told from the words of the author', () => {
@@ -61,8 +61,8 @@ test('a message of the server becomes a sentence, and a name keeps its letters',
 
 test('a time ahead has its day, its zone and its distance', () => {
   const [now, at] = [new Date(2026, 11, 26, 5, 30), new Date(2027, 0, 9, 5, 30).getTime()];
-  expect(ahead(at, 'en', now)).toMatch(/^Sat 9 Jan 2027, 05:30 \(UTC[-+:\d]*\), in 14 days$/);
-  expect(ahead(at, 'zh-CN', now)).toMatch(/^2027年1月9日 周六 05:30（UTC[-+:\d]*，14天后）$/);
+  expect(formatSchedule(at, 'en', now)).toMatch(/^Sat 9 Jan 2027, 05:30 \(UTC[-+:\d]*\), in 14 days$/);
+  expect(formatSchedule(at, 'zh-CN', now)).toMatch(/^2027年1月9日 周六 05:30（UTC[-+:\d]*，14天后）$/);
 });
 
 test('stored forms get lines, and lose nothing', () => {

@@ -1,14 +1,14 @@
 // Releases: all config changes that the console makes, and their undo (docs/reference/releases-api.md).
 
 import i18next from 'i18next';
-import { type Config, type ConfigName, type Params, Refusal, type GrayVersion, post, postJson, remove } from '../api';
+import { type Config, type ConfigName, type Params, ApiError, type GrayVersion, post, postJson, remove } from '../api';
 import { attributesOf } from './attributes';
 import { type GrayKey, nameOf, newest, ruleOf } from './published';
 
 const RELEASES = 'v3/console/rnacos/releases';
 
 /** Release options. With only a reason, the release is published immediately. */
-export type Route = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
+export type ReleaseOptions = { reason: string; dryRun?: boolean; propose?: boolean; atMs?: number; emergencyReason?: string };
 
 /** The server's response to a release. Below feature level 4, a release has no ID. */
 export interface Released {
@@ -92,13 +92,13 @@ export function changedAttributes({ before, after }: Pick<Change, 'before' | 'af
 
 export const isApprovalText = (said: string): boolean => said.includes('others must approve this change first');
 
-export const needsApproval = (error: unknown): boolean => error instanceof Refusal && isApprovalText(error.said);
+export const needsApproval = (error: unknown): boolean => error instanceof ApiError && isApprovalText(error.said);
 
 /** Code of Nacos for content that has changed since it was read. */
 const CHANGED_MEANWHILE = 20005;
 
 export const isConflict = (error: unknown): boolean =>
-  error instanceof Refusal && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
+  error instanceof ApiError && (error.code === CHANGED_MEANWHILE || error.said.includes('somebody has changed it meanwhile'));
 
 /** A change in the API's format. */
 export type Step = Params & ConfigName;
@@ -111,7 +111,7 @@ const STEPS_MAX = 1_000;
 const CHARACTERS_MAX = 2_500_000;
 
 /** Splits a release into batches within the server's limits. */
-export function inParts(steps: readonly Step[]): Step[][] {
+export function inBatches(steps: readonly Step[]): Step[][] {
   const parts: Step[][] = [];
   let size = 0;
   for (const step of steps) {
@@ -126,11 +126,11 @@ export function inParts(steps: readonly Step[]): Step[][] {
 }
 
 /** The parts of a large release share one id. As proposals, each has its own number, and the first is returned. */
-export async function sendSteps(steps: readonly Step[], route: Route): Promise<Released> {
+export async function sendSteps(steps: readonly Step[], route: ReleaseOptions): Promise<Released> {
   const all: Released = {};
-  for (const changes of inParts(steps)) {
+  for (const changes of inBatches(steps)) {
     const told = await postJson<Released>(RELEASES, {}, { ...route, changes, partOf: all.release ?? undefined }).catch((error: unknown) => {
-      if (route.propose || !(error instanceof Refusal) || !error.said.includes('together need feature level 3')) throw error;
+      if (route.propose || !(error instanceof ApiError) || !error.said.includes('together need feature level 3')) throw error;
       return sendOneByOne(changes, route);
     });
     all.release ??= told.release;
@@ -141,7 +141,7 @@ export async function sendSteps(steps: readonly Step[], route: Route): Promise<R
 }
 
 /** While a node of version 0.2 is in the cluster, there are only the routes of Nacos, and no rules. */
-async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: Route): Promise<Released> {
+async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: ReleaseOptions): Promise<Released> {
   for (const { md5, ...step } of dryRun ? [] : steps) {
     const path = step['grayName'] ? 'v3/console/cs/config/gray' : 'v3/console/cs/config';
     // No content has the MD5 `none`, so only what does not exist is created.
@@ -153,21 +153,21 @@ async function sendOneByOne(steps: readonly Step[], { dryRun, reason }: Route): 
 /** Maximum number of changes that are compared with the published version before they are proposed. */
 const COMPARED_MAX = 20;
 
-export async function sendChanges(changes: readonly Change[], route: Route): Promise<Released> {
+export async function sendChanges(changes: readonly Change[], route: ReleaseOptions): Promise<Released> {
   if (route.propose && !route.dryRun) {
     // The server would open a proposal that is outdated from the start.
     const isOld = await Promise.all(changes.slice(0, COMPARED_MAX).map(async one => ((await newest(nameOf(one), one.grayName))?.md5 ?? '') !== one.md5));
-    if (isOld.includes(true)) throw new Refusal(409, 'somebody has changed it meanwhile');
+    if (isOld.includes(true)) throw new ApiError(409, 'somebody has changed it meanwhile');
   }
   return sendSteps(changes.map(stepOf), route);
 }
 
 /** Replaces the changes of an open proposal, based on a given revision. */
-export const revise = (proposal: number, revision: number, changes: readonly Change[], route: Route): Promise<Released> =>
+export const revise = (proposal: number, revision: number, changes: readonly Change[], route: ReleaseOptions): Promise<Released> =>
   postJson(RELEASES, {}, { ...route, proposal, revision, changes: changes.map(stepOf) });
 
 /** A release that was made: its id, its changes as far as the page knows them, or both. */
-export interface Made {
+export interface CompletedRelease {
   release?: number | null;
   changes?: readonly Change[];
 }
@@ -180,7 +180,7 @@ export interface Undone extends Released {
 export const stays = ({ action }: Undone['changes'][number]): boolean => action === 'keep' || action === 'final';
 
 /** An undo that would change nothing, however often it is tried. */
-export class NoWayBack extends Error {
+export class NotRevertibleError extends Error {
   readonly changes: Undone['changes'];
 
   constructor(message: string, changes: Undone['changes']) {
@@ -190,16 +190,16 @@ export class NoWayBack extends Error {
 }
 
 /** Reverts a release. Configs that were changed later are left as they are. */
-export async function undo({ release, changes = [] }: Made, route: Route): Promise<Undone> {
+export async function undo({ release, changes = [] }: CompletedRelease, route: ReleaseOptions): Promise<Undone> {
   const undone = release ? await postJson<Undone | null>(RELEASES, {}, { ...route, undo: { releases: [release] } }) : await publishEarlier(changes, route);
-  if (!undone) throw new NoWayBack(i18next.t('This release is no longer in the history.'), []);
-  if (undone.changes.every(one => one.action === 'final')) throw new NoWayBack(i18next.t('This change cannot be reverted.'), undone.changes);
-  if (undone.changes.every(stays)) throw new NoWayBack(i18next.t('Another version was published in the meantime.'), undone.changes);
+  if (!undone) throw new NotRevertibleError(i18next.t('This release is no longer in the history.'), []);
+  if (undone.changes.every(one => one.action === 'final')) throw new NotRevertibleError(i18next.t('This change cannot be reverted.'), undone.changes);
+  if (undone.changes.every(stays)) throw new NotRevertibleError(i18next.t('Another version was published in the meantime.'), undone.changes);
   return undone;
 }
 
 /** Without a release ID, republish the previous content. */
-async function publishEarlier(changes: readonly Change[], route: Route): Promise<Undone> {
+async function publishEarlier(changes: readonly Change[], route: ReleaseOptions): Promise<Undone> {
   const back: Change[] = [];
   const listed: Undone['changes'] = [];
   for (const one of inverse(changes)) {

@@ -1,15 +1,15 @@
 // Rebases an outdated or closed proposal on the current versions.
 
-import { plain, withEndsOf } from './ends';
+import { normalizeLineEndings, restoreLineEndings } from './ends';
 import { merge } from './merge';
 import type { Proposed, ProposedText } from './proposals';
 import type { Change } from './release';
 
 /** The content of the next revision: the proposal merged with changes published since. */
-export function renewed({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
-  const proposed = plain(content ?? '');
+export function rebasedContent({ content, base, live, isOutdated }: ProposedText, names: { mine: string; theirs: string }): string {
+  const proposed = normalizeLineEndings(content ?? '');
   if (!isOutdated || live === null) return proposed;
-  return merge(proposed, plain(base ?? ''), plain(live), names).text;
+  return merge(proposed, normalizeLineEndings(base ?? ''), normalizeLineEndings(live), names).text;
 }
 
 /** The changes of a proposal with the edited content. Configs that are already deleted are omitted. */
@@ -21,7 +21,7 @@ export function changesOf(configs: readonly Proposed[], before: readonly Propose
     return {
       ...{ namespaceId, groupName, dataId, grayName: grayName || undefined, md5: liveMd5 },
       before: live === null ? null : { content: live, attributes: published },
-      after: content === null ? null : { content: withEndsOf(live ?? content, texts[at]!), attributes: proposed },
+      after: content === null ? null : { content: restoreLineEndings(live ?? content, texts[at]!), attributes: proposed },
     };
   });
   return all.filter(one => one.before ?? one.after);

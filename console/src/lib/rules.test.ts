@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { AI_RULE_GROUPS, linesOf, lowers, rulesOf } from './rules';
+import { AI_RULE_GROUPS, linesOf, relaxesRules, rulesOf } from './rules';
 
 const rule = (groupName: string, approvals: number, dataId = '') => ({ groupName, dataId, approvals });
 
@@ -10,6 +10,6 @@ test('the rules of the AI groups are one line, and no rule is lost on the way ba
 });
 
 test('removing, narrowing or weakening a rule lowers it', () => {
-  const lowered = [[], [rule('', 1)], [rule('shop', 2)], [rule('', 2), rule('shop', 1)], [rule('', 3)]].map(wanted => lowers([rule('', 2)], wanted));
+  const lowered = [[], [rule('', 1)], [rule('shop', 2)], [rule('', 2), rule('shop', 1)], [rule('', 3)]].map(wanted => relaxesRules([rule('', 2)], wanted));
   expect(lowered).toEqual([true, true, true, false, false]);
 });

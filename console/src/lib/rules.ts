@@ -38,11 +38,11 @@ export const strictest = (rules: readonly Rule[]): number => Math.max(0, ...rule
 export const isForAll = ({ groupName, dataId, isAi }: Line): boolean => !isAi && /^\**$/.test(groupName.trim() + dataId.trim());
 
 /** Whether any current rule is removed or relaxed, which requires approval. Mirrors the server's check. */
-export const lowers = (present: readonly Rule[], wanted: readonly Rule[]): boolean =>
+export const relaxesRules = (present: readonly Rule[], wanted: readonly Rule[]): boolean =>
   present.some(one => one.approvals > 0 && !wanted.some(other => other.groupName === one.groupName && other.dataId === one.dataId && other.approvals >= one.approvals));
 
 /** A preview of the effects of approval rules. Only available to administrators. */
-export interface Outlook {
+export interface RulesPreview {
   /** The current rules. */
   rules: Rule[];
   /** For each requested rule, the first 100 users with write access to its whole scope. */
@@ -56,7 +56,7 @@ export interface Outlook {
 }
 
 /** The eligible approvers for a line. `rules` are the previewed rules. */
-export function approversOf(line: Line, rules: readonly Rule[], outlook: Outlook): string[] {
+export function approversOf(line: Line, rules: readonly Rule[], outlook: RulesPreview): string[] {
   const lists = rulesOf([line]).map(one => outlook.approvers[rules.findIndex(other => other.groupName === one.groupName && other.dataId === one.dataId)] ?? []);
   return lists.reduce((all, list) => all.filter(name => list.includes(name)), lists[0] ?? []);
 }

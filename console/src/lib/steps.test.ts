@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { grown, leastShared, nextStep } from './steps';
+import { expandAddresses, leastShared, nextStep } from './steps';
 
 test('a release goes from one client to a tenth, and then to everybody', () => {
   expect([0, 1, 5, 50].map(reached => nextStep(reached, 50))).toEqual([1, 5, null, null]);
@@ -8,8 +8,8 @@ test('a release goes from one client to a tenth, and then to everybody', () => {
 });
 
 test('clients that have the text keep it', () => {
-  expect(grown(['c'], ['a', 'b', 'c', 'd'], 3)).toEqual(['c', 'a', 'b']);
-  expect(grown(['gone'], ['a'], 2)).toEqual(['gone', 'a']);
+  expect(expandAddresses(['c'], ['a', 'b', 'c', 'd'], 3)).toEqual(['c', 'a', 'b']);
+  expect(expandAddresses(['gone'], ['a'], 2)).toEqual(['gone', 'a']);
 });
 
 test('a trial begins at the address with the fewest clients', () => {

@@ -9,7 +9,7 @@ export function nextStep(reached: number, all: number): number | null {
 }
 
 /** The addresses of a step: those that have the content keep it. */
-export function grown(reached: string[], all: string[], size: number): string[] {
+export function expandAddresses(reached: string[], all: string[], size: number): string[] {
   const others = all.filter(one => !reached.includes(one));
   return [...reached, ...others.slice(0, Math.max(0, size - reached.length))];
 }

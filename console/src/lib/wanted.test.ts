@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { best, isLikeAddress, wantedOf } from './wanted';
+import { best, isLikeAddress, parseQuery } from './wanted';
 
 test('a word for an action is no part of what is searched', () => {
-  expect(wantedOf('roll back gateway.yaml')).toEqual({ verb: 'back', text: 'gateway.yaml' });
-  expect(wantedOf('回滚gateway')).toEqual({ verb: 'back', text: 'gateway' });
-  expect(wantedOf(' take out 10.20.0.19 ')).toEqual({ verb: 'out', text: '10.20.0.19' });
-  expect(wantedOf('rollback.yaml')).toEqual({ verb: null, text: 'rollback.yaml' });
-  expect(wantedOf('undo ')).toEqual({ verb: 'back', text: '' });
+  expect(parseQuery('roll back gateway.yaml')).toEqual({ verb: 'back', text: 'gateway.yaml' });
+  expect(parseQuery('回滚gateway')).toEqual({ verb: 'back', text: 'gateway' });
+  expect(parseQuery(' take out 10.20.0.19 ')).toEqual({ verb: 'out', text: '10.20.0.19' });
+  expect(parseQuery('rollback.yaml')).toEqual({ verb: null, text: 'rollback.yaml' });
+  expect(parseQuery('undo ')).toEqual({ verb: 'back', text: '' });
 });
 
 test('the same name comes first, then those that begin so', () => {

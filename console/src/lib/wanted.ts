@@ -11,7 +11,7 @@ const VERBS: [RegExp, Exclude<Verb, null>][] = [
   [/^(?:take ?offline|offline|take ?out|drain|摘除|下线)(?:\s+|(?<=[摘除下线]))/iu, 'out'],
 ];
 
-export function wantedOf(typed: string): { verb: Verb; text: string } {
+export function parseQuery(typed: string): { verb: Verb; text: string } {
   const text = typed.trim();
   for (const [pattern, verb] of VERBS) {
     const found = pattern.exec(typed.trimStart());
@@ -30,7 +30,7 @@ export const beginsWords = (text: string, known: string): boolean =>
   wordsIn(text).every(word => wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))));
 
 /** A search of the server: a part of a name, in one namespace or in all. */
-export type Reading = { name: string; namespaceId?: string };
+export type Interpretation = { name: string; namespaceId?: string };
 
 /** A word may begin the names of many namespaces, such as `prod-eu` and `prod-us`. Each costs a search. */
 const PLACES_MAX = 3;
@@ -39,7 +39,7 @@ const PLACES_MAX = 3;
  * The searches that find what several words may mean, the likeliest first: a name and its namespace, parts of a name in
  * their order, or a name with anything else, such as its group.
  */
-export function readingsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Reading[] {
+export function interpretationsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Interpretation[] {
   const words = wordsIn(text);
   if (words.length < 2) return [{ name: text }];
   const placed = namespaces.flatMap(({ namespace, namespaceShowName }) => {

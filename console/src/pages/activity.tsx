@@ -4,7 +4,7 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { useSearchParams } from 'react-router';
 import { download } from '../api';
-import { ACTIVITY, type Older, happened, paramsOf } from '../lib/happened';
+import { ACTIVITY, type ActivityCursor, fetchActivity, paramsOf } from '../lib/happened';
 import { type Span, spanOf } from '../lib/span';
 import { useRights, useSession } from '../session';
 import { useAttempt } from '../ui/attempt';
@@ -26,10 +26,10 @@ export function Activity() {
   const { range, moments, about } = useChosen();
   /** A range moves with the clock. A custom start and end replace it. */
   const wanted = () => ({ ...about, ...(moments ?? (range && spanOf(range))) });
-  const from: Older | undefined = filter('below') ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined } : undefined;
+  const from: ActivityCursor | undefined = filter('below') ? { below: Number(filter('below')), beforeMs: filter('before') ? Number(filter('before')) : undefined } : undefined;
   const query = useQuery({
     queryKey: ['activity', range, moments, about, from],
-    queryFn: () => happened(wanted(), sees, SIZE, from),
+    queryFn: () => fetchActivity(wanted(), sees, SIZE, from),
     placeholderData: keepPreviousData,
     // Do not poll a search that scans many rows for few matches.
     refetchInterval: ({ state: { data } }) => !from && !(data?.older && !data.hasMore) && 15_000,

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { download, get } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { bytes } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { useSession } from '../session';
@@ -75,7 +75,7 @@ export function Backups() {
                 </p>
                 {last.failure && (
                   <div className="note warn" role="status">
-                    <p>{t('The last backup failed: {{why}}', { why: inOwnWords(last.failure) })}</p>
+                    <p>{t('The last backup failed: {{why}}', { why: localizeMessage(last.failure) })}</p>
                   </div>
                 )}
               </section>

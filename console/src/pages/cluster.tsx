@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { bytes, short } from '../lib/format';
 import { isFailed, toleratedFailures, votersOf } from '../lib/nodes';
 import { part } from '../lib/part';
@@ -23,7 +23,7 @@ export function Notices({ members }: { members: Member[] }) {
   const sentences = [...new Set(members.flatMap(one => one.notices))];
   return sentences.map(sentence => (
     <div key={sentence} className="note warn" role="status">
-      <p>{inOwnWords(sentence)}</p>
+      <p>{localizeMessage(sentence)}</p>
     </div>
   ));
 }
@@ -230,7 +230,7 @@ export interface Point {
   memory: number;
 }
 
-export interface OfNode {
+export interface NodeMetrics {
   node: number;
   points: Point[] | null;
 }
@@ -245,7 +245,7 @@ export function Trends() {
   const range = filter('range') || 'hour';
   const query = useQuery({
     queryKey: ['trends', range],
-    queryFn: () => get<OfNode[]>('v3/console/rnacos/trends', { range }),
+    queryFn: () => get<NodeMetrics[]>('v3/console/rnacos/trends', { range }),
     refetchInterval: 10_000,
   });
   const charts = useMemo(() => chart(query.data ?? [], range, id => t('Node {{id}}', { id })), [query.data, range, t]);
@@ -291,7 +291,7 @@ export function Trends() {
 }
 
 /** Points of all nodes on one axis; their clocks and moments differ by some seconds. */
-function chart(nodes: OfNode[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
+function chart(nodes: NodeMetrics[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
   const step = range === 'day' ? 300 : 10;
   const place = (point: Point): number => Math.round(point.atMs / 1000 / step) * step;
   const times = [...new Set(nodes.flatMap(one => (one.points ?? []).map(place)))].sort((one, other) => one - other);

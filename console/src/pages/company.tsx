@@ -7,7 +7,7 @@ import { base } from '../api';
 import { useSessionQuery } from '../session';
 
 /** Warns above the login form that SSO or LDAP is unavailable. */
-export function SilentCompany() {
+export function ProviderUnavailable() {
   const { t } = useTranslation();
   const { data } = useSessionQuery();
   if (!data?.companyIsSilent) return null;
@@ -81,7 +81,7 @@ export function Outcome() {
  * The SSO button and the password form. With SSO, the form is only for administrators and initially hidden. With `keepsPage`,
  * the login opens in a new tab.
  */
-export function Ways({ keepsPage = false, children }: { keepsPage?: boolean; children: ReactNode }) {
+export function LoginMethods({ keepsPage = false, children }: { keepsPage?: boolean; children: ReactNode }) {
   const { t } = useTranslation();
   const { data } = useSessionQuery();
   const { pathname, search } = useLocation();

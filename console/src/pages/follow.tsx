@@ -4,7 +4,7 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { put } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { type Status, removalsOf } from '../lib/following';
 import { configPath } from '../lib/paths';
 import { inList, punct } from '../lib/punctuation';
@@ -13,13 +13,13 @@ import { useAttempt } from '../ui/attempt';
 import { Loaded } from '../ui/loaded';
 import { NamespaceName, useNamespaceName } from '../ui/namespace';
 import { Dialog, FormDialog } from '../ui/parts';
-import { Begin } from './follow/begin';
+import { SyncForm } from './follow/begin';
 import { Finish } from './follow/finish';
 import { Reasons } from './follow/reasons';
 import { Remaining } from './follow/remaining';
 import { FOLLOW, useFollow } from './follow/status';
 
-export function Following() {
+export function LiveSync() {
   const query = useFollow();
   return <Loaded query={query}>{status => (status ? <Followed status={status} /> : <Intro />)}</Loaded>;
 }
@@ -32,7 +32,7 @@ function Intro() {
         {t('Keeps configs, services and instances in sync with another registry, so that you can migrate applications one at a time.')}
       </p>
       <p>{t('Changes are synced in both directions, so the remote registry is also modified.')}</p>
-      <Begin />
+      <SyncForm />
     </div>
   );
 }
@@ -82,7 +82,7 @@ function Followed({ status }: { status: Status }) {
       {phase !== 'ending' && !status.isReadOnly && <Remaining status={status} />}
       {asked === 'finish' && <Finish onClose={() => setAsked(null)} />}
       <Dialog title={t('Sync settings')} open={asked === 'change'} onClose={() => setAsked(null)}>
-        <Begin now={status} onDone={() => setAsked(null)} />
+        <SyncForm now={status} onDone={() => setAsked(null)} />
       </Dialog>
     </>
   );
@@ -187,7 +187,7 @@ function Problems({ status }: { status: Status }) {
       {status.error && (
         <div className="note bad" role="alert">
           <p>
-            <strong>{status.needsOperator ? t('Sync cannot continue until this is fixed.') : t('Sync is temporarily unavailable.')}</strong> {inOwnWords(status.error)}
+            <strong>{status.needsOperator ? t('Sync cannot continue until this is fixed.') : t('Sync is temporarily unavailable.')}</strong> {localizeMessage(status.error)}
           </p>
         </div>
       )}
@@ -221,7 +221,7 @@ function Problems({ status }: { status: Status }) {
           <summary>{t('Failed to sync: {{count}}', { count: status.failures.length })}</summary>
           <ul className="bullets">
             {status.failures.map(failure => (
-              <li key={failure}>{inOwnWords(failure)}</li>
+              <li key={failure}>{localizeMessage(failure)}</li>
             ))}
           </ul>
         </details>

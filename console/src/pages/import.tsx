@@ -3,16 +3,16 @@
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { Refusal, post, upload } from '../api';
+import { ApiError, post, upload } from '../api';
 import { failureOf } from '../lib/imports';
-import { type About, idsOf } from '../lib/registry';
+import { type ErrorField, idsOf } from '../lib/registry';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/loaded';
 import { Field } from '../ui/parts';
 import { JOB, useJob } from './import/job';
 import { Login } from './import/login';
 import { Progress, Report } from './import/report';
-import { understood } from './import/said';
+import { toFieldError } from './import/said';
 
 type From = 'nacos' | 'r-nacos' | 'file';
 
@@ -57,7 +57,7 @@ export function Import() {
   const isRunning = job?.state === 'running';
   const isMine = job !== null && mine !== 0 && job.startedMs >= mine;
   const said = refused || (isMine && failureOf(job)) || '';
-  const { about: field, words } = understood(said);
+  const { about: field, words } = toFieldError(said);
   const about = field && choices.from === 'file' ? 'address' : field;
   const isPreviewed = isMine && !isRunning && job.report.dryRun && job.state === 'done' && !said;
   useEffect(() => {
@@ -79,7 +79,7 @@ export function Import() {
         setMine(before + 1);
         await refresh();
       })
-      .catch((error: unknown) => setRefused(error instanceof Refusal ? error.said : String(error)))
+      .catch((error: unknown) => setRefused(error instanceof ApiError ? error.said : String(error)))
       .finally(() => setBusy(false));
   };
   const submit = (event: FormEvent): void => {
@@ -160,7 +160,7 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
 interface Fields {
   choices: Choices;
   choose: (change: Partial<Choices>) => void;
-  about: About | '';
+  about: ErrorField | '';
   said: string;
 }
 

@@ -2,12 +2,12 @@
 
 import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Refusal, login, post } from '../api';
-import { speak } from '../i18n';
+import { ApiError, login, post } from '../api';
+import { setLanguage } from '../i18n';
 import { useRefresh } from '../session';
 import { Dialog, Field } from '../ui/parts';
 import { NewPassword, newPasswordOf } from './access/password';
-import { Outcome, SilentCompany, Ways } from './company';
+import { Outcome, ProviderUnavailable, LoginMethods } from './company';
 import { text } from '../lib/form';
 
 type Work = (form: FormData) => Promise<unknown>;
@@ -47,7 +47,7 @@ function LoginLayout({ title, about, children }: { title: string; about?: string
       <main>
         <div className="row between">
           <h1>{title}</h1>
-          <button type="button" className="button plain" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => speak(isChinese ? 'en' : 'zh-CN')}>
+          <button type="button" className="button plain" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => setLanguage(isChinese ? 'en' : 'zh-CN')}>
             {isChinese ? 'English' : '中文'}
           </button>
         </div>
@@ -64,7 +64,7 @@ function LoginForm({ user = '' }: { user?: string }) {
     try {
       await login(text(form, 'username'), form.get('password') as string);
     } catch (error) {
-      throw error instanceof Refusal && error.needsLogin ? new Error(t('Incorrect username or password.')) : error;
+      throw error instanceof ApiError && error.needsLogin ? new Error(t('Incorrect username or password.')) : error;
     }
   };
   return (
@@ -83,11 +83,11 @@ export function Login() {
   const { t } = useTranslation();
   return (
     <LoginLayout title={t('Log in to rnacos')}>
-      <SilentCompany />
+      <ProviderUnavailable />
       <Outcome />
-      <Ways>
+      <LoginMethods>
         <LoginForm />
-      </Ways>
+      </LoginMethods>
     </LoginLayout>
   );
 }
@@ -98,9 +98,9 @@ export function LoginAgain({ user }: { user: string | null }) {
   return (
     <Dialog title={t('Log in again')} open onClose={() => {}}>
       <p className="second">{t('Your session has expired. Your input is kept.')}</p>
-      <Ways keepsPage>
+      <LoginMethods keepsPage>
         <LoginForm user={user ?? ''} />
-      </Ways>
+      </LoginMethods>
     </Dialog>
   );
 }

@@ -1,7 +1,7 @@
 import { useTranslation } from 'react-i18next';
 import { useParams } from 'react-router';
 import { Head, Tabs } from '../ui/parts';
-import { Following } from './follow';
+import { LiveSync } from './follow';
 import { Import } from './import';
 
 /** The migration page: import and live sync. */
@@ -16,7 +16,7 @@ export function Migration() {
     <>
       <Head title={t('Migration')} about={t('Migrate from Nacos or r-nacos to this cluster.')} />
       <Tabs label={t('Migration')} tabs={tabs} />
-      {tab === 'following' ? <Following /> : <Import />}
+      {tab === 'following' ? <LiveSync /> : <Import />}
     </>
   );
 }

@@ -4,7 +4,7 @@ import { inList } from '../lib/punctuation';
 import { Head } from '../ui/parts';
 
 /** The page for a user without any role. */
-export function Outsider({ user, outsider }: { user: string; outsider: NonNullable<Session['outsider']> }) {
+export function NoPermissions({ user, outsider }: { user: string; outsider: NonNullable<Session['outsider']> }) {
   const { t } = useTranslation();
   return (
     <>

@@ -3,13 +3,13 @@
 import { type UseQueryResult, useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigHit, type Page, Refusal, get } from '../api';
+import { type AuditRow, type ConfigHit, type Page, ApiError, get } from '../api';
 import { ACTIVITY } from '../lib/happened';
 import { hasProblem } from '../lib/nodes';
 import { configPath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import { useRights, useSession } from '../session';
-import { Acts } from '../ui/acts';
+import { AuditRows } from '../ui/acts';
 import { Empty, Loaded, Missing } from '../ui/loaded';
 import { NamespaceName } from '../ui/namespace';
 import { Head, Time } from '../ui/parts';
@@ -34,7 +34,7 @@ function useReadiness() {
     refetchInterval: 5_000,
     retry: false,
   });
-  const refusal = error instanceof Refusal && error.code === NOT_READY ? error : null;
+  const refusal = error instanceof ApiError && error.code === NOT_READY ? error : null;
   return { isReady: isSuccess, reason: refusal?.message ?? '', lacksLeader: !!refusal?.said.startsWith('no leader') };
 }
 
@@ -213,7 +213,7 @@ function Recent({ configs }: { configs?: UseQueryResult<Page<ConfigHit>> }) {
           <Link to="/activity">{t('All activity')}</Link>
         </div>
       </div>
-      <Loaded query={query}>{found => <Acts rows={found.items} caption={t('Recent activity')} />}</Loaded>
+      <Loaded query={query}>{found => <AuditRows rows={found.items} caption={t('Recent activity')} />}</Loaded>
     </>
   );
 }

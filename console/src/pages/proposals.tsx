@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { ahead } from '../lib/format';
+import { formatSchedule } from '../lib/format';
 import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
 import { inList, punct } from '../lib/punctuation';
 import { useProposals, useWaiting } from '../lib/waiting';
@@ -105,7 +105,7 @@ function Row({ one }: { one: Proposal }) {
       <td className="no-phone second">{places}</td>
       <td>
         <ProposalState proposal={one} />
-        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{ahead(one.schedule.atMs, i18n.language)}</span>}
+        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{formatSchedule(one.schedule.atMs, i18n.language)}</span>}
       </td>
       <td className="no-phone second">
         {one.author || '–'}

@@ -2,9 +2,9 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
-import { type Instance, type Page, Refusal, type ServiceHit, get } from '../api';
+import { type Instance, type Page, ApiError, type ServiceHit, get } from '../api';
 import { withPort } from '../lib/address';
-import { type ServiceName, change, enable, idOf, named } from '../lib/instances';
+import { type ServiceName, change, enable, idOf, summarizeAddresses } from '../lib/instances';
 import { useRefresh, useRights } from '../session';
 import { useAttempt } from '../ui/attempt';
 import { Columns } from '../ui/columns';
@@ -14,7 +14,7 @@ import { Cells, Colons, Field, FormDialog, Head, Pager, Tabs, sizeOf, useFilters
 import { NamespaceName, UnknownNamespace } from '../ui/namespace';
 import { State } from '../ui/state';
 import { TimeOut, secondsOf } from '../ui/timeout';
-import { Noticed, WhoCalls } from './service/callers';
+import { AffectedCallers, ServiceDependencies } from './service/callers';
 import { Cause, failingSince } from './service/cause';
 import { Changes } from './service/changes';
 import { DnsName } from './service/dns';
@@ -30,7 +30,7 @@ const useCanWrite = ({ namespaceId, groupName, serviceName }: ServiceName): bool
 
 /** The server forgets a service a minute after its last instance. */
 function emptyIfUnknown(error: unknown): Page<Instance> {
-  if (error instanceof Refusal && error.status === 404) return { totalCount: 0, pageNumber: 1, pagesAvailable: 0, pageItems: [] };
+  if (error instanceof ApiError && error.status === 404) return { totalCount: 0, pageNumber: 1, pagesAvailable: 0, pageItems: [] };
   throw error;
 }
 
@@ -72,7 +72,7 @@ export function ServicePage() {
       <UnknownNamespace id={namespaceId} pathIn={other => servicePath(other, groupName, name)} />
       {sinceMs !== undefined && <Cause linksChanges service={service} sinceMs={sinceMs} />}
       {instances.data?.totalCount === 0 && <WhenLost service={service} />}
-      {tab === 'callers' && <WhoCalls service={service} instances={all} />}
+      {tab === 'callers' && <ServiceDependencies service={service} instances={all} />}
       {tab === 'changes' && <Changes service={service} />}
       {tab === 'subscribers' && <Subscribers service={service} />}
       {tab === 'settings' && <ServiceSettings service={service} isEmpty={all.length === 0} canWrite={canWrite} />}
@@ -215,7 +215,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           }}
         >
           <p>
-            <code>{named(taking.map(one => withPort(one)))}</code>
+            <code>{summarizeAddresses(taking.map(one => withPort(one)))}</code>
           </p>
           <TimeOut />
           {isIdle ? (
@@ -229,7 +229,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
                   t('{{count}} other instances will receive the traffic. Offline instances stay registered, and you can bring them online again.', { count: staying })
                 )}
               </p>
-              <Noticed service={service} isCutOff={staying === 0} />
+              <AffectedCallers service={service} isCutOff={staying === 0} />
             </>
           )}
         </FormDialog>

@@ -3,7 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { login, put } from '../api';
-import { type Language, speak } from '../i18n';
+import { type Language, setLanguage } from '../i18n';
 import { choose, isCompact } from '../lib/theme';
 import { useRefresh, useSession } from '../session';
 import { Field, FormDialog, Head, useFilters } from '../ui/parts';
@@ -23,7 +23,7 @@ export function Settings() {
       <Head title={t('Settings')} about={t('Language and row spacing are stored in this browser.')} />
       <div className="pad stack" style={{ maxWidth: 420 }}>
         <Field name={t('Language')}>
-          <select value={i18n.language} onChange={event => speak(event.target.value as Language)}>
+          <select value={i18n.language} onChange={event => setLanguage(event.target.value as Language)}>
             <option value="en">English</option>
             <option value="zh-CN">中文</option>
           </select>

@@ -3,7 +3,7 @@
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { post, remove } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { punct } from '../lib/punctuation';
 import { useRefresh, useSession } from '../session';
 import { Listed } from '../ui/about';
@@ -66,7 +66,7 @@ export function Webhooks() {
                     {hook.isOn && !hook.error && t('on')}
                     {hook.isOn && hook.error && (
                       <>
-                        {inOwnWords(hook.error)}
+                        {localizeMessage(hook.error)}
                         {!!hook.failingSinceMs && (
                           <span className="under">
                             {t('since')} <Time ms={hook.failingSinceMs} />
@@ -132,7 +132,7 @@ export function Webhooks() {
         </div>
       </Dialog>
       <Dialog title={answered?.isAccepted ? t('Test message delivered') : t('Test message failed')} open={answered !== null} onClose={() => setAnswered(null)}>
-        {answered?.error && <p className="bad">{inOwnWords(answered.error)}</p>}
+        {answered?.error && <p className="bad">{localizeMessage(answered.error)}</p>}
         {answered?.answer && <MaskedText text={answered.answer} />}
         <div className="row end">
           <button type="button" className="button main" onClick={() => setAnswered(null)}>

@@ -3,4 +3,4 @@
 import type { AuditRow } from '../api';
 import { Events } from './events';
 
-export const Acts = ({ rows, caption }: { rows: AuditRow[]; caption: string }) => <Events all={rows.map(act => ({ atMs: act.atMs, act }))} caption={caption} />;
+export const AuditRows = ({ rows, caption }: { rows: AuditRow[]; caption: string }) => <Events all={rows.map(act => ({ atMs: act.atMs, act }))} caption={caption} />;

@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api';
-import { isBack, wayBack } from '../lib/back';
+import { matchesRollback, planRollback } from '../lib/back';
 import { exact } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
@@ -17,10 +17,10 @@ export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
   // Refetch only after the server rejects the rollback.
-  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => wayBack(name, atMs), staleTime: 'static', gcTime: 0 });
+  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => planRollback(name, atMs), staleTime: 'static', gcTime: 0 });
   const way = query.data;
   const facts = { name: name.dataId, place };
-  const isSame = way && isBack(way);
+  const isSame = way && matchesRollback(way);
   if (!way || isSame) {
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>

@@ -5,7 +5,7 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
-import { actOf, targetOf } from '../lib/acts';
+import { actionLabelOf, targetOf } from '../lib/acts';
 import { punct } from '../lib/punctuation';
 import { PAGE_SIZE, version } from '../lib/versions';
 import { part } from '../lib/part';
@@ -70,7 +70,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
   return (
     <Dialog title={target.name} open onClose={onClose} wide>
       <p className="second">
-        {t(actOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
+        {t(actionLabelOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
       </p>
       <Loaded query={query} empty={found => !found && <Empty title={t('This change is no longer in the history')} />}>
         {found =>

@@ -17,7 +17,7 @@ import { EditorView, highlightActiveLine, highlightSpecialChars, keymap, lineNum
 import { tags } from '@lezer/highlight';
 import { type RefObject, useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import type { SyntaxIssue } from '../lib/checker';
 import { HIDDEN, markOf } from '../lib/hidden';
 import { secretsIn } from '../lib/secrets';
@@ -134,7 +134,7 @@ const readable = (type: string, label: string): Extension[] => [
 /** Marks the line of a syntax error. */
 function mark(view: EditorView, issue: SyntaxIssue | null | undefined): void {
   const found = issue?.line ? [view.state.doc.line(Math.min(issue.line, view.state.doc.lines))] : [];
-  view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: inOwnWords(issue!.message) }))));
+  view.dispatch(setDiagnostics(view.state, found.map(({ from, to }) => ({ from, to, severity: 'error', message: localizeMessage(issue!.message) }))));
 }
 
 /** The whole text is searched for passwords after such a pause in typing, ms. */

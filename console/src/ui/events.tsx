@@ -4,9 +4,9 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type AuditRow, type ConfigName, type HistoryRow, type Member, type Page, type Silence, get } from '../api';
-import { actOf, targetOf } from '../lib/acts';
-import type { Happening, Login, Loss } from '../lib/happened';
+import { type AuditRow, type ConfigName, type HistoryRow, type Member, type Page, type NodeOutage, get } from '../api';
+import { actionLabelOf, targetOf } from '../lib/acts';
+import type { ActivityEvent, Login, Loss } from '../lib/happened';
 import { configPath, servicePath } from '../lib/paths';
 import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
@@ -25,7 +25,7 @@ type Asked = { what: 'difference' | 'back'; row: AuditRow } | null;
 const COUNTED_MAX = 8;
 
 /** The newest publish of each config among these. A filter or the end of the period may hide a later one. */
-function newestOf(all: Happening[]): Set<number> {
+function newestOf(all: ActivityEvent[]): Set<number> {
   const seen = new Map<string, number>();
   for (const { act } of all) {
     const config = act && targetOf(act).config;
@@ -36,7 +36,7 @@ function newestOf(all: Happening[]): Set<number> {
 }
 
 /** `withEffect`: adds the Impact column, which takes extra requests. Required for events other than changes. */
-export function Events({ all, caption, withEffect = false }: { all: Happening[]; caption: string; withEffect?: boolean }) {
+export function Events({ all, caption, withEffect = false }: { all: ActivityEvent[]; caption: string; withEffect?: boolean }) {
   const { t } = useTranslation();
   const [asked, setAsked] = useState<Asked>(null);
   const newest = newestOf(withEffect ? all : []);
@@ -78,7 +78,7 @@ function Act({ row, withEffect, isNewest, onAsk }: { row: AuditRow; withEffect: 
         <TargetName target={target} />
         <EmergencyMark row={row} />
         <span className="under" title={row.action}>
-          <Listed parts={[t(actOf(row)), ...about]} />
+          <Listed parts={[t(actionLabelOf(row)), ...about]} />
         </span>
         <span className="under only-phone">{who || row.address}</span>
         {row.reason && <span className="under">{reasonInWords(row.reason)}</span>}
@@ -146,7 +146,7 @@ function OfLogin({ login }: { login: Login }) {
   );
 }
 
-function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: Silence; isBack: boolean; atMs: number }) {
+function OfNode({ member, silence, isBack, atMs }: { member: Member; silence: NodeOutage; isBack: boolean; atMs: number }) {
   const { t } = useTranslation();
   const { node } = useSession();
   const lost = silence.mayBeOlder ? t('Unreachable from node {{node}}, possibly since earlier', { node }) : t('Unreachable from node {{node}}', { node });

@@ -3,12 +3,12 @@
 import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
-import { speak } from '../i18n';
+import { setLanguage } from '../i18n';
 import { part } from '../lib/part';
 import { noteOpened } from '../lib/recent';
 import { choose, useTheme } from '../lib/theme';
 import { useWaiting } from '../lib/waiting';
-import { Outsider } from '../pages/outsider';
+import { NoPermissions } from '../pages/outsider';
 import { clusterOf, useSession, useSessionQuery } from '../session';
 import { AttemptContext, Failure, useAttempts } from './attempt';
 import { Icon } from './icons';
@@ -149,7 +149,7 @@ export function Frame({ children }: { children: ReactNode }) {
                 <Tabs label={entry.name} tabs={entry.tabs} current={tab.to} />
               </div>
             )}
-            {session.outsider && pathname !== '/settings' ? <Outsider user={session.user ?? ''} outsider={session.outsider} /> : children}
+            {session.outsider && pathname !== '/settings' ? <NoPermissions user={session.user ?? ''} outsider={session.outsider} /> : children}
           </main>
         </div>
         {/* Mounted only while it is open: each search begins with an empty field. */}
@@ -230,7 +230,7 @@ function Own() {
       </div>
       <div>
         <span>{session.version}</span>
-        <button type="button" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => speak(isChinese ? 'en' : 'zh-CN')}>
+        <button type="button" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => setLanguage(isChinese ? 'en' : 'zh-CN')}>
           {isChinese ? 'English' : '中文'}
         </button>
       </div>

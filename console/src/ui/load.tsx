@@ -3,14 +3,14 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../api';
-import { actOf, targetOf } from '../lib/acts';
+import { actionLabelOf, targetOf } from '../lib/acts';
 import { clock } from '../lib/format';
-import { type Happened, type Happening, type Wanted, happened as whatHappened } from '../lib/happened';
+import { type ActivityPage, type ActivityEvent, type ActivityFilter, fetchActivity } from '../lib/happened';
 import { sums } from '../lib/load';
 import { type Pin, numbered, pins } from '../lib/pins';
 import { inList, punct } from '../lib/punctuation';
 import { type Range, type Span, spanOf } from '../lib/span';
-import type { OfNode } from '../pages/cluster';
+import type { NodeMetrics } from '../pages/cluster';
 import { useRights, useSession } from '../session';
 import { Axis, type Mark } from './axis';
 
@@ -21,7 +21,7 @@ const NAMED_MAX = 3;
 const CHANGES_MAX = 500;
 
 /** Fetches the data for `Load`; disabled without a range. Only administrators get node metrics. */
-export function useLoad(range: Range | undefined, about: Wanted) {
+export function useLoad(range: Range | undefined, about: ActivityFilter) {
   const { isAdministrator } = useSession();
   const sees = { losses: useRights().any('r', 'naming'), logins: false, nodes: false };
   return useQuery({
@@ -29,8 +29,8 @@ export function useLoad(range: Range | undefined, about: Wanted) {
     enabled: range !== undefined,
     queryFn: async () => {
       const span = spanOf(range!);
-      const trends = isAdministrator ? get<OfNode[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' }) : null;
-      const [nodes, happened] = await Promise.all([trends, whatHappened({ ...about, ...span }, sees, CHANGES_MAX)]);
+      const trends = isAdministrator ? get<NodeMetrics[]>('v3/console/rnacos/trends', { range: range === 'hour' ? 'hour' : 'day' }) : null;
+      const [nodes, happened] = await Promise.all([trends, fetchActivity({ ...about, ...span }, sees, CHANGES_MAX)]);
       return { span, nodes, happened };
     },
     // The axis stays while the user types a filter.
@@ -41,7 +41,7 @@ export function useLoad(range: Range | undefined, about: Wanted) {
 }
 
 /** `nodes`: without them, only events are shown. `to`: the page of what has happened between two moments. */
-export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[] | null; happened: Happened; to: (part: Span) => string }) {
+export function Load({ span, nodes, happened, to }: { span: Span; nodes: NodeMetrics[] | null; happened: ActivityPage; to: (part: Span) => string }) {
   const { t } = useTranslation();
   const { all, hasMore } = happened;
   const wide = span.toMs - span.fromMs;
@@ -50,15 +50,15 @@ export function Load({ span, nodes, happened, to }: { span: Span; nodes: OfNode[
     { name: t('Pushes'), values: sums(nodes, ['pushes'], span.fromMs, wide) },
     { name: t('Server errors'), values: sums(nodes, ['errors'], span.fromMs, wide) },
   ];
-  const notify = (one: Happening): string => {
+  const notify = (one: ActivityEvent): string => {
     if (one.act) {
       const { name, isText } = targetOf(one.act);
-      return `${t(actOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
+      return `${t(actionLabelOf(one.act))}${punct(', ')}${isText ? t(name) : name}`;
     }
     if (!one.loss) return '';
     return one.isBack ? t('{{name}} recovered', { name: one.loss.name }) : t('{{name}} lost all instances', { name: one.loss.name });
   };
-  const markOf = (pin: Pin<Happening>): Mark => {
+  const markOf = (pin: Pin<ActivityEvent>): Mark => {
     const changes = pin.rows.filter(one => one.act).length;
     const losses = pin.rows.filter(one => one.loss && !one.isBack);
     const [lost] = losses;

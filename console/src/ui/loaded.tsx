@@ -1,7 +1,7 @@
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Refusal } from '../api';
+import { ApiError } from '../api';
 import { clock } from '../lib/format';
 import { punct } from '../lib/punctuation';
 
@@ -60,7 +60,7 @@ export function Missing({ query, children }: { query: UseQueryResult<unknown>; c
 
 export function Failed({ error, again }: { error: Error; again?: () => void }) {
   const { t } = useTranslation();
-  const refusal = error instanceof Refusal ? error : null;
+  const refusal = error instanceof ApiError ? error : null;
   const title = refusal?.isForbidden ? t('Access denied') : t('Failed to load');
   const help = refusal?.isForbidden ? t('An administrator can grant you permission under Access.') : error.message;
   return (

@@ -2,10 +2,10 @@
 
 import { type ReactNode, Suspense, createContext, useContext, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { messageOf, sentence } from '../lib/format';
 import { part } from '../lib/part';
-import type { Made } from '../lib/release';
+import type { CompletedRelease } from '../lib/release';
 import { useRefresh } from '../session';
 
 const Arrival = part(() => import('./release/after'), 'Arrival');
@@ -16,7 +16,7 @@ export interface Done {
   /** Reverts an action that is not a release. */
   undo?: () => Promise<unknown>;
   /** The release, for its arrival and its undo. */
-  made?: Made;
+  made?: CompletedRelease;
   /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
   /** Server warnings about the release. */
@@ -60,7 +60,7 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
     <div className={`note above ${warnings.length > 0 ? 'warn' : 'good'}`} role="status">
       <p>
         <strong>{told.text}</strong> <Suspense>{targets.length > 0 && <Arrival targets={targets} />}</Suspense>{' '}
-        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(inOwnWords(one))).join(' ')}</span>}
+        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(localizeMessage(one))).join(' ')}</span>}
         {state.error && <span className="bad">{state.error}</span>}
       </p>
       {(told.undo || back) && (

@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import type { MachineInstance } from '../api';
-import { named } from '../lib/instances';
+import { summarizeAddresses } from '../lib/instances';
 import { FormDialog } from './parts';
 import { TimeOut, secondsOf } from './timeout';
 
@@ -31,7 +31,7 @@ export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
       }}
     >
       <p>
-        {t('Machines:')} <code>{named(working.map(one => one.ip))}</code>
+        {t('Machines:')} <code>{summarizeAddresses(working.map(one => one.ip))}</code>
       </p>
       <TimeOut seconds={seconds} />
       {last.length > 0 ? (

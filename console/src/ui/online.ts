@@ -1,26 +1,26 @@
 // Brings instances online without a confirmation, and offers Undo.
 
 import { useTranslation } from 'react-i18next';
-import { type Placed, enable, named } from '../lib/instances';
+import { type ServiceInstance, enable, summarizeAddresses } from '../lib/instances';
 import { useRefresh } from '../session';
 import { useNotify } from './notice';
 
 /** Restore each instance's previous offline deadline. Instances whose deadline has passed stay online. */
-async function takeOfflineAgain(all: Placed[]): Promise<void> {
+async function takeOfflineAgain(all: ServiceInstance[]): Promise<void> {
   for (const untilMs of new Set(all.map(one => one.untilMs))) {
     const seconds = untilMs ? Math.ceil((untilMs - Date.now()) / 1000) : 0;
     if (!untilMs || seconds > 0) await enable(all.filter(one => one.untilMs === untilMs), false, seconds);
   }
 }
 
-export function useBringOnline(): (all: Placed[]) => Promise<void> {
+export function useBringOnline(): (all: ServiceInstance[]) => Promise<void> {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const notify = useNotify();
   return async all => {
     try {
       await enable(all, true);
-      notify({ text: t('Brought online: {{machines}}', { machines: named(all.map(one => one.ip)) }), undo: () => takeOfflineAgain(all) });
+      notify({ text: t('Brought online: {{machines}}', { machines: summarizeAddresses(all.map(one => one.ip)) }), undo: () => takeOfflineAgain(all) });
     } finally {
       await refresh();
     }

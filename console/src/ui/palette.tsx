@@ -6,11 +6,11 @@ import { useTranslation } from 'react-i18next';
 import { useLocation, useNavigate } from 'react-router';
 import { enable } from '../lib/instances';
 import { FOUND } from '../lib/paths';
-import { wantedOf } from '../lib/wanted';
+import { parseQuery } from '../lib/wanted';
 import { useRefresh } from '../session';
 import { RollBackDialog } from './back';
 import type { Early } from './palette/early';
-import { useFinds } from './palette/finds';
+import { useSearchResults } from './palette/finds';
 import { type Act, type Item, useGroups } from './palette/items';
 import { Dialog } from './parts';
 import { TakeOffline } from './offline';
@@ -66,9 +66,9 @@ function Find({ early, onClose, onAct }: { early: Early; onClose: () => void; on
   const [chosen, setChosen] = useState({ at: 0, typed: '' });
   /** The query for which Enter was pressed before the results arrived. */
   const [hurried, setHurried] = useState(early.isEntered ? early.text : null);
-  const wanted = wantedOf(typed);
+  const wanted = parseQuery(typed);
   const asked = useLater(wanted.text, PAUSE_MS);
-  const finds = useFinds(asked, useLater(wanted.text, LONG_PAUSE_MS) === asked);
+  const finds = useSearchResults(asked, useLater(wanted.text, LONG_PAUSE_MS) === asked);
   const isDone = finds.isDone && asked === wanted.text;
   const groups = useGroups({ ...wanted, text: asked, finds, here: pathname }).filter(group => group.items.length > 0);
   const items = groups.flatMap(group => group.items);

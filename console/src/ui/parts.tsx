@@ -4,8 +4,8 @@ import * as Radix from '@radix-ui/react-dialog';
 import { type FormEvent, Fragment, type ReactNode, useContext, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
-import { exact, moment, whole } from '../lib/format';
-import { intoSight } from '../lib/sight';
+import { exact, moment, fullTimestamp } from '../lib/format';
+import { scrollIntoViewRef } from '../lib/sight';
 import { SessionContext } from '../session';
 
 export function Head({ path, title, about, children }: { path?: ReactNode; title: ReactNode; about?: ReactNode; children?: ReactNode }) {
@@ -51,7 +51,7 @@ export function Tabs({ label, tabs, current: chosen }: { label: string; tabs: { 
 export function Time({ ms, isExact = false }: { ms: number; isExact?: boolean }) {
   const { i18n } = useTranslation();
   return (
-    <time dateTime={ms ? new Date(ms).toISOString() : ''} title={whole(ms)} className="nowrap">
+    <time dateTime={ms ? new Date(ms).toISOString() : ''} title={fullTimestamp(ms)} className="nowrap">
       {(isExact ? exact : moment)(ms, i18n.language)}
     </time>
   );
@@ -178,7 +178,7 @@ export function FormDialog({
       <form className="stack" onSubmit={submit} onInput={event => void (hasTyped.current ||= isTyping(event))}>
         {children}
         {state.error && (
-          <p className="bad lines" role="alert" ref={intoSight}>
+          <p className="bad lines" role="alert" ref={scrollIntoViewRef}>
             {state.error}
           </p>
         )}

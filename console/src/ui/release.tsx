@@ -5,16 +5,16 @@ import { keepPreviousData, useQuery } from '@tanstack/react-query';
 import { type ReactNode, useEffect, useEffectEvent, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { Refusal } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { ApiError } from '../api';
+import { localizeMessage } from '../i18n/server';
 import { messageOf, sentence } from '../lib/format';
 import { partsOf } from '../lib/moments';
 import { configPath } from '../lib/paths';
 import { type ConfigRights, grayKeyFor } from '../lib/published';
-import { type Change, type Released, type Route, asGray, inParts, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
+import { type Change, type Released, type ReleaseOptions, asGray, inBatches, isConflict, needsApproval, releasedIn, sendChanges, stepOf } from '../lib/release';
 import { useRefresh, useRights } from '../session';
 import { Dialog, Field, isTyping } from './parts';
-import { lookAhead } from './release/allowed';
+import { checkRelease } from './release/allowed';
 import { Preview, syntaxIssuesOf } from './release/preview';
 import { TimeField, type When, atMsOf, isSet } from './release/time';
 import { useFirstStep } from './release/firststep';
@@ -47,7 +47,7 @@ export interface ReleaseProps<Answer> {
   /** Shown, and sent unless there is a `send`. */
   changes?: readonly Change[];
   /** Sends the release with the given options. Also called for dry runs. */
-  send?: (route: Route) => Promise<Answer>;
+  send?: (route: ReleaseOptions) => Promise<Answer>;
   /** Rendered above the diffs. */
   children?: ReactNode;
   /** Renders the dry run result. */
@@ -103,7 +103,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
   const way = onNext ? 'now' : choice === 'emergency' && canSkipApproval ? 'emergency' : choice === 'propose' || needsOthers ? 'propose' : 'now';
   const hasTime = way === 'propose' && rights.write;
   const hasSyntaxError = mistakes.some(Boolean);
-  const routeOf = (): Route => {
+  const routeOf = (): ReleaseOptions => {
     const reason = typed.why.trim();
     if (way === 'emergency') return { reason, emergencyReason: typed.emergency.trim() };
     return way === 'now' ? { reason } : { reason, propose: true, atMs: hasTime ? atMsOf(typed.when) : undefined };
@@ -126,7 +126,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
     emergency: t('Publish now'),
   };
   const isBarred = busy || !isReady || isLooking;
-  const parts = inParts(changes.map(stepOf)).length;
+  const parts = inBatches(changes.map(stepOf)).length;
   const other = (to: Choice, label: string, tone = '') => (
     <button key={to} type="button" className={`button ${tone}`} disabled={isBarred} onClick={() => setChoice(to)}>
       {label}
@@ -147,7 +147,7 @@ export function Release<Answer = Released>(props: ReleaseProps<Answer>) {
         {children}
         <Preview changes={changes} mistakes={mistakes} />
         {dry !== undefined && preview?.(dry)}
-        {!hasSyntaxError && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(inOwnWords(warning))}</p>)}
+        {!hasSyntaxError && releasedIn(dry).warnings?.map(warning => <p key={warning} className="warn">{sentence(localizeMessage(warning))}</p>)}
         {parts > 1 && <p className="warn">{t('This release is large and is published in {{parts}} batches.', { parts })}</p>}
         {step && (
           <label className="pick">
@@ -225,7 +225,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const step = first && first.reached < first.all ? first : null;
   const startsGray = wantsGray && step !== null;
   const changes = frozen ?? (startsGray ? [asGray(only!, grayKeyFor('beta', step.address))] : wanted);
-  const send = own ?? ((route: Route) => sendChanges(changes, route) as Promise<Answer>);
+  const send = own ?? ((route: ReleaseOptions) => sendChanges(changes, route) as Promise<Answer>);
   const mayWrite = canWrite ?? allowed?.write ?? changes.every(one => userRights.one('w', 'config', one.namespaceId, one.groupName, one.dataId));
   const key = [id, round, asked, changes.map(one => `${one.dataId} ${one.grayName} ${one.md5} ${one.after?.content.length}`)];
   // A refresh of the page does not repeat these: the release itself causes one.
@@ -233,7 +233,7 @@ function usePlan<Answer>({ changes: wanted = [], send: own, allowed, canWrite, a
   const syntax = useQuery({ ...once, queryKey: ['mistakes', key], queryFn: () => syntaxIssuesOf(changes) });
   // Only the server knows whether it refuses content with a syntax error.
   const needsLook = isReady && !onNext && (round > 0 || !(allowed || atOnce) || (!atOnce && Boolean(syntax.data?.some(Boolean))));
-  const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => lookAhead(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
+  const outlook = useQuery({ ...once, queryKey: ['outlook', key], queryFn: () => checkRelease(send, mayWrite), enabled: needsLook, placeholderData: keepPreviousData });
   const isCurrent = needsLook && !outlook.isPlaceholderData;
   const rights: ConfigRights = outlook.data?.rights ?? allowed ?? { write: mayWrite, approvals: 0, emergency: false };
   return {
@@ -277,7 +277,7 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
 
   /** Returns the error message for a rejected release. */
   const explain = async (error: unknown, typed: Typed): Promise<string> => {
-    const isAboutRights = needsApproval(error) || (error instanceof Refusal && error.isForbidden);
+    const isAboutRights = needsApproval(error) || (error instanceof ApiError && error.isForbidden);
     if (isConflict(error)) await (onConflict ? onConflict(typed) : refresh());
     if (isAboutRights || isConflict(error)) lookAgain();
     if (isConflict(error)) return t('Nothing was published because another user changed this in the meantime. Review the diff again.');
@@ -285,7 +285,7 @@ function useMaking<Answer>({ isValid, atOnce, done, back, onDone, onConflict, on
     return needsApproval(error) ? '' : messageOf(error);
   };
 
-  const make = async (routeOf: () => Route, typed: Typed): Promise<void> => {
+  const make = async (routeOf: () => ReleaseOptions, typed: Typed): Promise<void> => {
     setState({ ...state, busy: true, error: '' });
     try {
       if (isValid && !(await isValid())) return setState({ ...state, busy: false, error: '' });

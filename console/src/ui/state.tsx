@@ -1,6 +1,6 @@
 import { useTranslation } from 'react-i18next';
 import type { Instance } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { Time } from './parts';
 
 /** The status of an instance, with the reason and start time if it is unhealthy. */
@@ -14,7 +14,7 @@ export function State({ one }: { one: Instance }) {
       {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('Not checked')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
-      {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: inOwnWords(one.check.error), count: one.check.failures })}</span>}
+      {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}</span>}
       {isFailing && !one.check && !!one.lastBeatMs && (
         <span className="under">
           {t('last heartbeat')} <Time ms={one.lastBeatMs} />

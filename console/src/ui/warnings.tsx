@@ -3,22 +3,22 @@
 import { useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
-import { whenWarned } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { onServerWarning } from '../api';
+import { localizeMessage } from '../i18n/server';
 import { sentence } from '../lib/format';
 
 export function Warning() {
   const { t } = useTranslation();
   const { pathname } = useLocation();
   const [warning, setWarning] = useState({ text: '', at: '' });
-  useEffect(() => whenWarned(text => setWarning({ text, at: pathname })), [pathname]);
+  useEffect(() => onServerWarning(text => setWarning({ text, at: pathname })), [pathname]);
   // Navigation dismisses the notice permanently.
   if (warning.text && warning.at !== pathname) setWarning({ text: '', at: '' });
   if (!warning.text || warning.at !== pathname) return null;
   return (
     <div className="note warn above" role="status">
       <p>
-        <strong>{t('Completed with a warning.')}</strong> {sentence(inOwnWords(warning.text))}
+        <strong>{t('Completed with a warning.')}</strong> {sentence(localizeMessage(warning.text))}
       </p>
       <button type="button" className="button plain" onClick={() => setWarning({ text: '', at: '' })}>
         {t('Close')}

@@ -1,6 +1,6 @@
 import { registry } from './registry';
-import { ofAi } from './server_ai';
-import { ofFollowing } from './server_follow';
+import { aiMessages } from './server_ai';
+import { syncMessages } from './server_follow';
 
 /**
  * Messages of the server. `{}` stands for a value; `{1}` is the first one. Values can be messages themselves.
@@ -8,8 +8,8 @@ import { ofFollowing } from './server_follow';
  */
 export const server: Record<string, string> = {
   ...registry,
-  ...ofAi,
-  ...ofFollowing,
+  ...aiMessages,
+  ...syncMessages,
   "unknown resource kind '{}'": '未知的资源类型 {1}',
   'no identity provider is configured': '未配置身份提供方',
   '{} {} not found': '{1} {2} 不存在',

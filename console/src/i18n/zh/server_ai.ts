@@ -1,5 +1,5 @@
 /** Messages of the server about prompts and skills, as in `server.ts`. */
-export const ofAi: Record<string, string> = {
+export const aiMessages: Record<string, string> = {
   '{} {} has no such version': '{2} 没有该版本',
   '{} {} has no version {} that is available to clients': '{2} 没有可供客户端使用的版本 {3}',
   'the uploaded file is missing or empty': '未选择文件，或文件为空',

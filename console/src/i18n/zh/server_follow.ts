@@ -1,6 +1,6 @@
 // Server messages about live sync. `{}` is a placeholder; `{1}` is the first value.
 
-export const ofFollowing: Record<string, string> = {
+export const syncMessages: Record<string, string> = {
   '{} is not a node of the same registry as the first address': '{1} 与第一个地址不属于同一个注册中心',
   'the remote cluster is not the one that was synced before, so sync is paused': '它已不是之前复制的那个集群，因此本集群暂停',
   'the service has persistent instances in one registry and ephemeral instances in the other': '它在一侧是持久实例，在另一侧是临时实例',

@@ -9,7 +9,7 @@ import { NamespaceOptions, Resource } from '../../ui/namespace';
 import { Field, useFilters } from '../../ui/parts';
 import { text } from '../../lib/form';
 import { useAllowed } from './grant';
-import { Offered } from './names';
+import { NameSuggestions } from './names';
 
 interface Rule {
   role: string;
@@ -55,7 +55,7 @@ export function Effective() {
       >
         <Field name={t('User')}>
           <input name="user" required defaultValue={params.username} list="known-users" autoComplete="off" />
-          <Offered id="known-users" path="v3/auth/user/list" field="username" />
+          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
         <Field name={t('Resource type')}>
           <select name="kind" defaultValue={filter('kind') || 'config'}>

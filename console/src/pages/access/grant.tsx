@@ -10,7 +10,7 @@ import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespace';
 import { useNotify } from '../../ui/notice';
 import { Field, FormDialog, STAY } from '../../ui/parts';
-import { Offered, RoleField } from './names';
+import { NameSuggestions, RoleField } from './names';
 
 /** Labels for the permission actions `r`, `w` and `rw`. */
 export function useAllowed(): Record<string, string> {
@@ -53,7 +53,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
       {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
       <Field name={t('User')} help={t('Separate multiple users with commas.')}>
         <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
-        <Offered id="known-users" path="v3/auth/user/list" field="username" />
+        <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
       </Field>
       {results.length > 0 && (
         <ul role="alert">
@@ -132,7 +132,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
       {role !== '' && query.data?.totalCount === 0 && (
         <Field name={t('First member of this role')} help={t('This role does not exist yet. It is created when you assign it to a user.')}>
           <input name="user" required list="known-users" autoComplete="off" />
-          <Offered id="known-users" path="v3/auth/user/list" field="username" />
+          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
       )}
     </>

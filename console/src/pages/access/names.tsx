@@ -11,7 +11,7 @@ function useKnown(path: string, field: string): string[] {
   return [...new Set((query.data?.pageItems ?? []).map(one => one[field] ?? ''))].filter(Boolean).sort();
 }
 
-export function Offered({ id, path, field }: { id: string; path: string; field: string }) {
+export function NameSuggestions({ id, path, field }: { id: string; path: string; field: string }) {
   const known = useKnown(path, field);
   return (
     <datalist id={id}>
@@ -27,7 +27,7 @@ export function RoleField({ role, autoFocus, help, onType }: { role?: string; au
   return (
     <Field name={t('Role')} help={help ?? t('Type a new name to create a role.')}>
       <input name="role" required defaultValue={role} autoFocus={autoFocus} onChange={event => onType?.(event.target.value.trim())} list="known-roles" autoComplete="off" />
-      <Offered id="known-roles" path="v3/auth/role/list" field="role" />
+      <NameSuggestions id="known-roles" path="v3/auth/role/list" field="role" />
     </Field>
   );
 }

@@ -113,7 +113,7 @@ export function LockButton({ person }: { person: Person }) {
 }
 
 /** SSO and LDAP accounts that wait for an administrator. */
-export function Strangers() {
+export function UnlinkedAccounts() {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const query = useQuery({ queryKey: ['strangers'], queryFn: () => get<Stranger[]>(`${PATH}/strangers`) });

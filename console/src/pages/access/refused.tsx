@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { useRefresh } from '../../session';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -89,7 +89,7 @@ export function Refused() {
                       <span className="under">{row.client}</span>
                     </td>
                     <td className="mono no-phone second">{row.request}</td>
-                    <td className="no-phone second">{inOwnWords(row.reason)}</td>
+                    <td className="no-phone second">{localizeMessage(row.reason)}</td>
                     <td className="n">{row.count}</td>
                     <td className="n">
                       <Time ms={row.lastMs} />

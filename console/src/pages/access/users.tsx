@@ -15,7 +15,7 @@ import { AccessFields, grantAccess, useGrantMessage } from './choice';
 import { ADMINISTRATORS } from './grant';
 import { useLossText } from './loss';
 import { NewPassword, PasswordFields, newPasswordOf, passwordFrom } from './password';
-import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, Strangers } from './people';
+import { LastLogin, LockButton, Name, OnlyAdministrator, type Person, RolesOf, UnlinkedAccounts } from './people';
 
 const PATH = 'v3/console/rnacos/access/users';
 const SIZE = 50;
@@ -41,7 +41,7 @@ export function Users() {
   };
   return (
     <>
-      <Strangers />
+      <UnlinkedAccounts />
       <div className="bar row" role="search">
         <div className="search">
           <SearchField name="username" label={t('Username')} />

@@ -2,8 +2,8 @@
 
 import { type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ACTS, isOfAdministrators } from '../../lib/acts';
-import { KINDS, type Kind, type Wanted } from '../../lib/happened';
+import { ACTION_LABELS, isAdminOnlyAction } from '../../lib/acts';
+import { KINDS, type Kind, type ActivityFilter } from '../../lib/happened';
 import { msOf, partsOf, timeOf } from '../../lib/moments';
 import { RANGES, type Range, type Span } from '../../lib/span';
 import { useReadable, useRights, useSession } from '../../session';
@@ -16,7 +16,7 @@ interface Chosen {
   /** If unset, all retained events are included. */
   range?: Range;
   moments?: Partial<Span>;
-  about: Omit<Wanted, keyof Span>;
+  about: Omit<ActivityFilter, keyof Span>;
 }
 
 export function useChosen(): Chosen {
@@ -96,9 +96,9 @@ function KindSelect() {
           </option>
         ))}
       <optgroup label={t('Specific action')}>
-        {action && !(action in ACTS) && <option>{action}</option>}
-        {Object.entries(ACTS)
-          .filter(([one]) => isAdministrator || !isOfAdministrators(one) || one === action)
+        {action && !(action in ACTION_LABELS) && <option>{action}</option>}
+        {Object.entries(ACTION_LABELS)
+          .filter(([one]) => isAdministrator || !isAdminOnlyAction(one) || one === action)
           .map(([one, name]) => (
             <option key={one} value={one}>
               {t(name)}

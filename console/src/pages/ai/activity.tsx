@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
 import type { AiName } from '../../lib/ai';
 import { ACTIVITY } from '../../lib/happened';
-import { Acts } from '../../ui/acts';
+import { AuditRows } from '../../ui/acts';
 import { Empty, Loaded } from '../../ui/loaded';
 
 export function Activity({ name }: { name: AiName }) {
@@ -21,7 +21,7 @@ export function Activity({ name }: { name: AiName }) {
     <Loaded query={query} empty={rows => rows.length === 0 && !query.hasNextPage && <Empty title={t('No activity yet')} />}>
       {rows => (
         <>
-          <Acts rows={rows} caption={t('Activity')} />
+          <AuditRows rows={rows} caption={t('Activity')} />
           {query.hasNextPage && (
             <p className="pad">
               <button type="button" className="button" disabled={query.isFetchingNextPage} onClick={() => void query.fetchNextPage()}>

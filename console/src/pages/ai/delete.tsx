@@ -13,7 +13,7 @@ import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './kinds';
 import { Labels } from './labels';
 import { labelsOf } from './parts';
-import { Afterwards, latestWithout } from './states';
+import { DefaultVersionPreview, latestWithout } from './states';
 import { changesBetween, textsOfContent } from './texts';
 
 interface Props {
@@ -85,7 +85,7 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
       {isResource(entry) && !isPending && (
         <p className="warn">{content ? t('The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
       )}
-      {!isWhole && <Afterwards entry={entry} latest={latestWithout(entry, version)} />}
+      {!isWhole && <DefaultVersionPreview entry={entry} latest={latestWithout(entry, version)} />}
     </Change>
   );
 }

@@ -2,10 +2,10 @@
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { type AiName, PROMPT_DRAFTS } from '../../lib/ai';
-import { type DraftName, keep, kept } from '../../lib/drafts';
-import { plain, withEndsOf } from '../../lib/ends';
+import { type DraftName, saveDraft, loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
 import { useSession } from '../../session';
-import { type Base, useWriting } from '../config/draft';
+import { type Base, useDraftState } from '../config/draft';
 import { type Entry, type Prompt, entryOf, mainVersion, promptOf } from './kinds';
 import { type About, aboutOf } from './rollback';
 import { type Edit, declared, variablesOf } from './variables';
@@ -32,11 +32,11 @@ export function useDraftName({ namespaceId, name }: AiName): DraftName {
 export function useDraft(name: AiName, published: Published) {
   const ofTemplate = useDraftName(name);
   const ofVariables = { ...ofTemplate, gray: 'variables' };
-  const writing = useWriting(ofTemplate, baseOf(published), { type: 'text', why: '', ...aboutOf(published.entry) });
-  const [edits, showEdits] = useState(() => new Map(JSON.parse(kept(ofVariables)?.text ?? '[]') as [string, Edit][]));
+  const writing = useDraftState(ofTemplate, baseOf(published), { type: 'text', why: '', ...aboutOf(published.entry) });
+  const [edits, showEdits] = useState(() => new Map(JSON.parse(loadDraft(ofVariables)?.text ?? '[]') as [string, Edit][]));
   const setEdits = (next: Map<string, Edit>): void => {
     showEdits(next);
-    keep(ofVariables, next.size === 0 ? null : { md5: '', base: '', text: JSON.stringify([...next]), at: Date.now() });
+    saveDraft(ofVariables, next.size === 0 ? null : { md5: '', base: '', text: JSON.stringify([...next]), at: Date.now() });
   };
   const variables = variablesOf(writing.text, published, edits);
   const hasOtherVariables = JSON.stringify(declared(variables, published)) !== JSON.stringify(published.variables);
@@ -45,15 +45,15 @@ export function useDraft(name: AiName, published: Published) {
 
   const follow = useEffectEvent(() => {
     const text = writing.now();
-    if (!isBehind || (text !== writing.original && text !== plain(published.template))) return;
+    if (!isBehind || (text !== writing.original && text !== normalizeLineEndings(published.template))) return;
     writing.rebase(baseOf(published));
-    writing.write(plain(published.template));
+    writing.write(normalizeLineEndings(published.template));
   });
   // An unchanged template follows the published version.
   useEffect(() => follow(), [published]);
 
   const dropPublished = useEffectEvent(() => {
-    for (const one of isChanged ? [] : [ofTemplate, ofVariables]) if (kept(one)) keep(one, null);
+    for (const one of isChanged ? [] : [ofTemplate, ofVariables]) if (loadDraft(one)) saveDraft(one, null);
   });
   // The draft of a proposal stays until the proposal is published.
   useEffect(() => dropPublished(), []);
@@ -67,7 +67,7 @@ export function useDraft(name: AiName, published: Published) {
     edit: (variable: string, edit: Edit): void => setEdits(new Map([...edits, [variable, { ...edits.get(variable), ...edit }]])),
     /** The prompt as it would be published. */
     prompt: (): Prompt => {
-      const template = withEndsOf(writing.base.text, writing.now());
+      const template = restoreLineEndings(writing.base.text, writing.now());
       return { template, variables: declared(variablesOf(template, published, edits), published) };
     },
     /** Description and tags to publish. Unedited fields come from `now`. */
@@ -83,7 +83,7 @@ export function useDraft(name: AiName, published: Published) {
     discard: (): void => {
       writing.discard();
       writing.rebase(baseOf(published));
-      writing.write(plain(published.template));
+      writing.write(normalizeLineEndings(published.template));
       setEdits(new Map());
     },
   };

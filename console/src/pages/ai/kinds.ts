@@ -1,7 +1,7 @@
 // Loads AI registry entries. Each kind has its own routes and response format.
 
 import { useQuery } from '@tanstack/react-query';
-import { type Page, type Params, Refusal, get, getBlob } from '../../api';
+import { type Page, type Params, ApiError, get, getBlob } from '../../api';
 import type { AiKind, AiName } from '../../lib/ai';
 import { type Row, listOf, rowOf, textOf } from './json';
 import { compare, nextAfter } from './numbers';
@@ -108,7 +108,7 @@ export async function entryOf(name: AiName): Promise<Entry | null> {
       isPublic: whole.scope === 'PUBLIC',
     };
   } catch (error) {
-    if (error instanceof Refusal && error.status === 404) return null;
+    if (error instanceof ApiError && error.status === 404) return null;
     throw error;
   }
 }

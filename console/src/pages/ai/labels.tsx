@@ -2,7 +2,7 @@
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Refusal, put } from '../../api';
+import { ApiError, put } from '../../api';
 import type { AiName } from '../../lib/ai';
 import { Change, WithEntry, useNamed } from './change';
 import { pretty } from './json';
@@ -46,7 +46,7 @@ function Form({ entry, first, onClose }: Props & { entry: Entry }) {
       back={close => <Labels name={entry} first={entry.labels} onClose={close} />}
       send={async params => {
         // The request replaces all labels.
-        if (!params.dryRun && pretty((await entryOf(entry))?.labels) !== pretty(entry.labels)) throw new Refusal(409, 'somebody has changed it meanwhile');
+        if (!params.dryRun && pretty((await entryOf(entry))?.labels) !== pretty(entry.labels)) throw new ApiError(409, 'somebody has changed it meanwhile');
         return put(routeOf(entry.kind, '/labels'), { ...params, labels: JSON.stringify(labels) });
       }}
       onClose={onClose}

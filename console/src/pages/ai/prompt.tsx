@@ -5,15 +5,15 @@ import { Suspense, useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
 import type { AiName } from '../../lib/ai';
-import { kept } from '../../lib/drafts';
-import { plain } from '../../lib/ends';
-import { choose, merge } from '../../lib/merge';
+import { loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings } from '../../lib/ends';
+import { resolveConflicts, merge } from '../../lib/merge';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { FOUND } from '../../lib/paths';
 import { matches } from '../../lib/rights';
 import { isSecretKey } from '../../lib/secrets';
-import { intoSight } from '../../lib/sight';
+import { scrollIntoViewRef } from '../../lib/sight';
 import { useRefresh, useRights } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -32,7 +32,7 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
   const [filter, setFilters] = useFilters();
   const canWrite = useRights().ai('w', name.namespaceId, name.name);
   const draftName = useDraftName(name);
-  const [wants, setWants] = useState(() => (canWrite && filter('new') !== '') || kept(draftName) !== null);
+  const [wants, setWants] = useState(() => (canWrite && filter('new') !== '') || loadDraft(draftName) !== null);
   const write = (): void => {
     setWants(true);
     setFilters({ version: '' });
@@ -90,7 +90,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
     if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
     const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Another user');
     // The draft of a prompt that was deleted stays as it is.
-    if (now.version) writing.write(merge(writing.now(), writing.original, plain(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
+    if (now.version) writing.write(merge(writing.now(), writing.original, normalizeLineEndings(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
     writing.rebase(baseOf(now));
     client.setQueryData(keyOf(name), now);
     setTheirs({ user, version: now.version });
@@ -119,14 +119,14 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   return (
     <>
       {(theirs !== null || isMarked) && (
-        <div className="note warn" role="alert" key={theirs?.version} ref={intoSight}>
+        <div className="note warn" role="alert" key={theirs?.version} ref={scrollIntoViewRef}>
           <p>
             {theirs && <strong>{theirs.version ? t('{{user}} published version {{version}}, which is now the latest.', theirs) : t('The prompt was deleted while you were editing.')}</strong>}{' '}
             {isMarked ? t('You both changed the same lines. Resolve each conflict.') : theirs?.version ? t('The changes were merged. Review the result before you publish.') : t('Your draft is kept.')}
           </p>
           {isMarked &&
             (['mine', 'theirs'] as const).map(whose => (
-              <button key={whose} type="button" className="button" onClick={() => writing.write(choose(writing.now(), whose))}>
+              <button key={whose} type="button" className="button" onClick={() => writing.write(resolveConflicts(writing.now(), whose))}>
                 {whose === 'mine' ? t('Use my changes') : t('Use their changes')}
               </button>
             ))}

@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { AiName } from '../../lib/ai';
-import { ahead } from '../../lib/format';
+import { formatSchedule } from '../../lib/format';
 import { useProposals } from '../../lib/waiting';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 import { entryOf } from '../proposals/change';
@@ -20,7 +20,7 @@ export function OpenProposals({ name: { kind, namespaceId, name } }: { name: AiN
         <Link to={`/proposals/${one.id}`} className="underline">
           {titleOf(one)}
         </Link>{' '}
-        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+        <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
       </p>
     </div>
   ));

@@ -18,7 +18,7 @@ interface Props {
 }
 
 /** Publishes a draft, takes a version offline, or puts it online again. */
-export const Turn = (props: Props & { version: string }) => (
+export const ChangeVersionState = (props: Props & { version: string }) => (
   <WithEntry name={props.name} onClose={props.onClose}>
     {entry => <Turning {...props} entry={entry} />}
   </WithEntry>
@@ -42,13 +42,13 @@ function Turning({ entry, version, isOn, onClose }: Props & { entry: Entry; vers
       danger={!isOn}
       done={isOn ? t('Version {{version}} is online.', facts) : t('Version {{version}} is offline.', facts)}
       // The latest MCP server version need not be the highest, so only reverting the release restores the exact state.
-      back={entry.kind === 'mcpServer' ? undefined : close => <Turn name={entry} version={version} isOn={!isOn} onClose={close} />}
+      back={entry.kind === 'mcpServer' ? undefined : close => <ChangeVersionState name={entry} version={version} isOn={!isOn} onClose={close} />}
       send={params => post(routeOf(entry.kind, isDraft ? '/submit' : isOn ? '/online' : '/offline'), { ...params, version })}
       onClose={onClose}
     >
       {!isOn && <p className="second">{t('Clients can no longer fetch this version. It is not deleted.')}</p>}
       {!isOn && labels && <p className="warn">{t('These labels point to it: {{labels}}', { labels })}</p>}
-      <Afterwards entry={entry} latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)} />
+      <DefaultVersionPreview entry={entry} latest={isOn ? (compare(version, entry.latest) > 0 ? version : entry.latest) : latestWithout(entry, version)} />
     </Change>
   );
 }
@@ -58,7 +58,7 @@ export const latestWithout = (entry: Entry, version: string): string =>
   entry.latest === version ? (entry.versions.find(one => one.state === 'online' && one.version !== version)?.version ?? '') : entry.latest;
 
 /** Shows the version that clients get after a change, and its diff from the current one. */
-export function Afterwards({ entry, latest }: { entry: Entry; latest: string }) {
+export function DefaultVersionPreview({ entry, latest }: { entry: Entry; latest: string }) {
   const { t } = useTranslation();
   if (latest === '') return <p className="warn">{t('No version will be online, so clients cannot fetch this entry.')}</p>;
   if (latest === entry.latest) return <p className="second">{t('{{version}} remains the default version.', { version: latest })}</p>;

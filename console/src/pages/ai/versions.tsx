@@ -13,7 +13,7 @@ import { type Entry, type Version, isResource, mainVersion } from './kinds';
 import { compare } from './numbers';
 import { Marks } from './parts';
 import { RollBack } from './rollback';
-import { Turn } from './states';
+import { ChangeVersionState } from './states';
 
 const SIZE = 50;
 
@@ -89,7 +89,7 @@ export function Versions({ entry }: { entry: Entry }) {
         <Compared name={entry} before={older?.version ?? ''} after={newer.version} />
       </div>
       {asked?.what === 'back' && <RollBack name={entry} version={asked.version} onClose={close} />}
-      {(asked?.what === 'online' || asked?.what === 'offline') && <Turn name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />}
+      {(asked?.what === 'online' || asked?.what === 'offline') && <ChangeVersionState name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />}
       {asked?.what === 'delete' && <Delete name={entry} version={asked.version} onClose={close} />}
     </div>
   );

@@ -6,15 +6,15 @@ import { useTranslation } from 'react-i18next';
 import { Link, useLocation, useSearchParams } from 'react-router';
 import type { ConfigName, GrayVersion } from '../../api';
 import { Superseded, TYPES, canCheck, canFormat, format } from '../../lib/checker';
-import { type DraftName, kept } from '../../lib/drafts';
-import { plain } from '../../lib/ends';
-import { choose, hasMarks } from '../../lib/merge';
+import { type DraftName, loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings } from '../../lib/ends';
+import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
 import { useIsRefused } from '../../lib/namespaces';
 import { FOUND, configPath } from '../../lib/paths';
 import { part } from '../../lib/part';
 import { audienceOf, listenersOf } from '../../lib/published';
 import { punct } from '../../lib/punctuation';
-import { intoSight } from '../../lib/sight';
+import { scrollIntoViewRef } from '../../lib/sight';
 import { useSession } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { useNamespaceName } from '../../ui/namespace';
@@ -27,7 +27,7 @@ import type { Published } from '../config';
 import { Absent } from './absent';
 import { Arrived } from './arrived';
 import { type Checked, useChecked } from './check';
-import { type Writing, useWriting } from './draft';
+import { type DraftState, useDraftState } from './draft';
 import { usePublishing } from './publishing';
 import { useClientCount } from './rollout';
 import { NewGrayRelease, GrayActions } from './gray';
@@ -44,8 +44,8 @@ export function Content({ name, published }: { name: ConfigName; published: Publ
   const [gray, setGray] = useState(STABLE);
   const [adding, setAdding] = useState(false);
   /** A user with read-only access can propose a change. */
-  const [proposes, setProposes] = useState(() => kept({ ...name, user, gray: STABLE }) !== null);
-  const [isNew, setIsNew] = useState(() => params.has('type') || kept({ ...name, user, gray: STABLE }) !== null);
+  const [proposes, setProposes] = useState(() => loadDraft({ ...name, user, gray: STABLE }) !== null);
+  const [isNew, setIsNew] = useState(() => params.has('type') || loadDraft({ ...name, user, gray: STABLE }) !== null);
   const { config, grayVersions, canWrite } = published;
   const shown = grayVersions.find(one => one.grayName === gray);
   if (!config && grayVersions.length === 0 && !(isNew && canWrite)) return <Absent name={name} canWrite={canWrite} onWrite={() => setIsNew(true)} />;
@@ -112,7 +112,7 @@ function ReadOnly({ name, version, onPropose }: { name: ConfigName; version: Pub
         </button>
       </div>
       <Suspense fallback={<div className="editor" />}>
-        <Editor key={version?.md5} text={plain(version?.content ?? '')} type={version?.type ?? 'text'} label={t('Content of {{name}}', { name: name.dataId })} />
+        <Editor key={version?.md5} text={normalizeLineEndings(version?.content ?? '')} type={version?.type ?? 'text'} label={t('Content of {{name}}', { name: name.dataId })} />
       </Suspense>
     </>
   );
@@ -133,7 +133,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const { config } = published;
   const source = gray ?? config;
   const draftName: DraftName = { ...name, user, gray: gray?.grayName ?? STABLE };
-  const writing = useWriting(
+  const writing = useDraftState(
     draftName,
     { text: source?.content ?? '', md5: source?.md5 ?? '' },
     { type: source?.type ?? params.get('type') ?? 'text', why: '', description: config?.desc ?? '', tags: config?.configTags ?? '' },
@@ -163,7 +163,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const tools = useRef<HTMLDivElement>(null);
   useEffect(() => {
     if (!shows) return;
-    intoSight(tools.current);
+    scrollIntoViewRef(tools.current);
     // The diff replaces the editor, which may have had the focus.
     if (document.activeElement?.matches('body, .cm-content')) tools.current?.querySelector<HTMLElement>('[name=view]:checked')?.focus({ preventScroll: true });
   }, [shows]);
@@ -181,7 +181,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   return (
     <>
       {theirs && (
-        <div className="note warn" role="alert" key={theirs.md5} ref={intoSight}>
+        <div className="note warn" role="alert" key={theirs.md5} ref={scrollIntoViewRef}>
           <p>
             <strong>{t('{{user}} published a new version while you were editing.', { user: theirs.user })}</strong>{' '}
             {isMarked
@@ -199,7 +199,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
                 type="button"
                 className="button"
                 onClick={() => {
-                  writing.write(choose(writing.now(), whose));
+                  writing.write(resolveConflicts(writing.now(), whose));
                   setTaken(whose);
                 }}
               >
@@ -220,7 +220,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
       )}
       {publishing.sent && <Arrived sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
-        <div className="note good" role="status" ref={intoSight}>
+        <div className="note good" role="status" ref={scrollIntoViewRef}>
           <p>{t('Reverted to the previous version. Your changes are kept as a draft.')}</p>
         </div>
       )}
@@ -277,7 +277,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           <Suspense fallback={<div className="editor" />}>
             {shows ? (
               <Diff
-                before={theirs ? plain(theirs.text) : newer ? plain(newer.content) : original}
+                before={theirs ? normalizeLineEndings(theirs.text) : newer ? normalizeLineEndings(newer.content) : original}
                 after={text}
                 edition={edition}
                 type={fields.type}
@@ -308,7 +308,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
 }
 
 /** Formats the content in a worker; nothing is published meanwhile. */
-function useFormat(type: string, writing: Writing) {
+function useFormat(type: string, writing: DraftState) {
   const [isBusy, setIsBusy] = useState(false);
   const [last, setLast] = useState<string | null>(null);
   const run = async (): Promise<void> => {
@@ -333,7 +333,7 @@ interface SideProps {
   name: ConfigName;
   published: Published;
   gray?: GrayVersion;
-  writing: Writing;
+  writing: DraftState;
   publishing: ReturnType<typeof usePublishing>;
   checked: Checked;
   isFormatting: boolean;
@@ -360,7 +360,7 @@ function Side({ name, published, gray, writing, publishing, checked, isFormattin
   const isRefused = useIsRefused(name, issue !== null && text !== writing.original);
   const reasons: [boolean, string][] = [
     [isEmpty, t('A config cannot be empty.')],
-    [theirs !== null && hasMarks(text), t('Resolve all conflicts first.')],
+    [theirs !== null && hasConflictMarkers(text), t('Resolve all conflicts first.')],
     [!writing.isChanged && !isNew, t('No changes.')],
     [isRefused, t('{{place}} rejects configs with syntax errors. Fix the error first.', { place })],
   ];

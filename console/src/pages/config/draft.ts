@@ -1,8 +1,8 @@
 // The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, KEEP_NOW, keep, kept } from '../../lib/drafts';
-import { plain } from '../../lib/ends';
+import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, saveDraft, loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings } from '../../lib/ends';
 import type { Read } from '../../ui/editor';
 
 /**
@@ -27,7 +27,7 @@ export interface Base {
   md5: string;
 }
 
-export interface Writing {
+export interface DraftState {
   /** The published content that this one began from. */
   base: Base;
   /** The base content with normalized line endings. */
@@ -57,15 +57,15 @@ export interface Writing {
 const differ = (given: Partial<Fields>, published: Fields): boolean => (Object.keys(published) as (keyof Fields)[]).some(one => one !== 'why' && (given[one] ?? published[one]) !== published[one]);
 
 /** `published`: fields of the published version, or of a new config. */
-export function useWriting(name: DraftName, source: Base, published: Fields): Writing {
+export function useDraftState(name: DraftName, source: Base, published: Fields): DraftState {
   const [begun] = useState(() => {
-    const draft = kept(name);
+    const draft = loadDraft(name);
     // Another tab may have published this very content.
-    const isOld = draft !== null && draft.text === plain(source.text) && !differ(draft, published);
+    const isOld = draft !== null && draft.text === normalizeLineEndings(source.text) && !differ(draft, published);
     return isOld ? null : draft;
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
-  const [text, show] = useState(() => begun?.text ?? plain(source.text));
+  const [text, show] = useState(() => begun?.text ?? normalizeLineEndings(source.text));
   /** The latest `text`, for asynchronous work that started before an edit. */
   const last = useRef(text);
   const setText = (text: string): void => {
@@ -79,7 +79,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   const [edition, setEdition] = useState(0);
   const [round, setRound] = useState(0);
   const unread = useRef<{ read: Read; timer: number; sinceMs: number } | null>(null);
-  const original = useMemo(() => plain(base.text), [base]);
+  const original = useMemo(() => normalizeLineEndings(base.text), [base]);
   const fields = { ...published, ...given };
   const hasOtherFields = differ(given, published);
   const isChanged = text !== original || hasOtherFields;
@@ -119,7 +119,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     const isSame = before?.text === text && before.md5 === base.md5 && (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
     const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: isSame ? before.at : Date.now() };
     saved.current = draft;
-    keep(name, isChanged ? draft : null);
+    saveDraft(name, isChanged ? draft : null);
   });
   useEffect(() => {
     const later = setTimeout(() => save(), isChanged ? KEEP_MS : 0);
@@ -128,11 +128,11 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   useEffect(() => {
     const leave = (): void => save();
     addEventListener('pagehide', leave);
-    addEventListener(KEEP_NOW, leave);
+    addEventListener(FLUSH_DRAFTS, leave);
     document.addEventListener('visibilitychange', leave);
     return () => {
       removeEventListener('pagehide', leave);
-      removeEventListener(KEEP_NOW, leave);
+      removeEventListener(FLUSH_DRAFTS, leave);
       document.removeEventListener('visibilitychange', leave);
       leave();
     };

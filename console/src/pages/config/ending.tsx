@@ -4,8 +4,8 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { Config, ConfigName, GrayVersion } from '../../api';
-import { plain, withEndsOf } from '../../lib/ends';
-import { choose, merge } from '../../lib/merge';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
+import { resolveConflicts, merge } from '../../lib/merge';
 import { audienceOf, newest, listenersOf } from '../../lib/published';
 import { changeOf } from '../../lib/release';
 import { Failed } from '../../ui/loaded';
@@ -13,7 +13,7 @@ import { Dialog } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayscope';
 import type { Published } from '../config';
-import { joined, storyOf } from './story';
+import { joined, grayHistoryOf } from './story';
 
 interface Props {
   name: ConfigName;
@@ -29,7 +29,7 @@ type Kept = 'mine' | 'theirs' | 'none';
 async function presentOf(name: ConfigName, shown: GrayVersion) {
   const [config, found] = await Promise.all([newest(name), newest(name, shown.grayName)]);
   const gray = (found as GrayVersion | null) ?? shown;
-  return { config: config as Config | null, gray, ...(await storyOf(name, gray)) };
+  return { config: config as Config | null, gray, ...(await grayHistoryOf(name, gray)) };
 }
 
 export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose }: Props) {
@@ -51,10 +51,10 @@ export function ReleaseToAll({ name, published: { rights }, gray: shown, onClose
   }
   const { config, gray, reason, base } = query.data;
   const { type, encryptedDataKey } = gray;
-  const isOlder = config !== null && base !== null && plain(base) !== plain(config.content);
+  const isOlder = config !== null && base !== null && normalizeLineEndings(base) !== normalizeLineEndings(config.content);
   // Encrypted content cannot be merged.
-  const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(plain(gray.content), plain(base), plain(config.content), { mine: 'variant', theirs: 'published' }) : null;
-  const content = merged && kept !== 'none' ? withEndsOf(gray.content, merged.conflicts > 0 ? choose(merged.text, kept) : merged.text) : gray.content;
+  const merged = isOlder && !encryptedDataKey && !name.dataId.startsWith('cipher-') ? merge(normalizeLineEndings(gray.content), normalizeLineEndings(base), normalizeLineEndings(config.content), { mine: 'variant', theirs: 'published' }) : null;
+  const content = merged && kept !== 'none' ? restoreLineEndings(gray.content, merged.conflicts > 0 ? resolveConflicts(merged.text, kept) : merged.text) : gray.content;
   const together: [Kept, string][] = merged?.conflicts
     ? [
         ['theirs', t('Merge, and resolve conflicts with the stable version')],

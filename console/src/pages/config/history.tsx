@@ -4,8 +4,8 @@ import { useQuery, useQueryClient } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
-import { attributesThen } from '../../lib/attributes';
-import { plain } from '../../lib/ends';
+import { historicalAttributes } from '../../lib/attributes';
+import { normalizeLineEndings } from '../../lib/ends';
 import { exact } from '../../lib/format';
 import { replaced, sameBefore } from '../../lib/rolled';
 import { PAGE_SIZE, version } from '../../lib/versions';
@@ -181,7 +181,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           second !== undefined && (
             <Suspense fallback={null}>
               {isAlone && isOnly ? (
-                <Editor key={row.id} text={plain(row.content ?? '')} type={typeOf(row)} label={t('Current version')} />
+                <Editor key={row.id} text={normalizeLineEndings(row.content ?? '')} type={typeOf(row)} label={t('Current version')} />
               ) : (
                 <Diff before={row.content ?? ''} after={second} type={typeOf(row)} labels={[label(row, true), ofNewer(row)]} />
               )}
@@ -217,7 +217,7 @@ function RollBack({ name, published, row, onClose, onDone }: RollBackProps) {
       title={current ? t('Roll back {{name}} in {{place}} to {{time}}?', facts) : gray ? t('Restart the gray release for {{who}}?', { who: who(gray) }) : t('Restore {{name}}?', facts)}
       action={current ? t('Roll back to {{time}}', facts) : t('Restore')}
       // An existing gray version keeps its current rule.
-      changes={[changeOf(name, current, row.content ?? '', attributesThen(row, current), current ? undefined : gray)]}
+      changes={[changeOf(name, current, row.content ?? '', historicalAttributes(row, current), current ? undefined : gray)]}
       allowed={published.rights}
       reason={t('Roll back to the version from {{time}}', { time: stamp(row.modifyTime) })}
       done={gray ? t('Published to {{place}} as a gray version for {{who}}.', { place, who: who(current && 'grayName' in current ? current : gray) }) : t('Published to {{place}}.', { place })}

@@ -2,7 +2,7 @@
 
 import { type ConfigHit, type Page, type Params, download, get } from '../../api';
 import { nameOf, grayVersionsOf } from '../../lib/published';
-import { type Released, type Route, type Step, sendSteps } from '../../lib/release';
+import { type Released, type ReleaseOptions, type Step, sendSteps } from '../../lib/release';
 
 /** All configs that a search finds, not only those of one page. */
 export async function allFound(params: Params, count: number): Promise<ConfigHit[]> {
@@ -28,7 +28,7 @@ const AT_ONCE = 50;
  * Deletes configs with their gray versions, which could not be found later. Those have the approval rules of their config, so a dry
  * run skips them.
  */
-export async function deleteConfigs(all: ConfigHit[], route: Route): Promise<Released> {
+export async function deleteConfigs(all: ConfigHit[], route: ReleaseOptions): Promise<Released> {
   const steps: Step[] = [];
   for (let at = 0; at < all.length; at += AT_ONCE) {
     const some = all.slice(at, at + AT_ONCE).map(nameOf);

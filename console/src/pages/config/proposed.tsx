@@ -5,7 +5,7 @@ import { useEffect, useRef } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import type { ConfigName } from '../../api';
-import { ahead } from '../../lib/format';
+import { formatSchedule } from '../../lib/format';
 import { useProposals } from '../../lib/waiting';
 import { ProposalState, useTitleOf } from '../../ui/proposal';
 
@@ -34,7 +34,7 @@ export function OpenProposals({ name: { namespaceId, groupName, dataId } }: { na
             <Link to={`/proposals/${one.id}`} className="underline">
               {titleOf(one)}
             </Link>{' '}
-            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: ahead(one.schedule.atMs, i18n.language) })}
+            <ProposalState proposal={one} /> {one.schedule && one.isApproved && !one.isOutdated && t('Scheduled for {{time}}.', { time: formatSchedule(one.schedule.atMs, i18n.language) })}
           </p>
         ))}
         {open.length > NAMED_MAX && <Link to="/proposals?show=open">{t('and {{count}} more', { count: open.length - NAMED_MAX })}</Link>}

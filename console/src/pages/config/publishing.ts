@@ -2,17 +2,17 @@
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, Refusal, type GrayVersion } from '../../api';
+import { type Config, type ConfigName, ApiError, type GrayVersion } from '../../api';
 import { Superseded, check, syntaxOf } from '../../lib/checker';
-import { plain, withEndsOf } from '../../lib/ends';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
 import { messageOf } from '../../lib/format';
-import { hasMarks, merge } from '../../lib/merge';
+import { hasConflictMarkers, merge } from '../../lib/merge';
 import { newest } from '../../lib/published';
 import { type Change, type Released, changeOf, isConflict, needsApproval, sendChanges } from '../../lib/release';
 import { useRefresh } from '../../session';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
-import type { Base, Writing } from './draft';
+import type { Base, DraftState } from './draft';
 
 /** A version published concurrently by another user. */
 interface Theirs {
@@ -37,7 +37,7 @@ interface Work {
   name: ConfigName;
   source: Config | GrayVersion | null;
   gray?: GrayVersion;
-  writing: Writing;
+  writing: DraftState;
   onReview: (shows: boolean) => void;
 }
 
@@ -62,7 +62,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
     if (writing.now() !== original) return;
     writing.rebase({ text: content, md5 });
-    writing.write(plain(content));
+    writing.write(normalizeLineEndings(content));
   });
   // Without a change of the content, the editor shows what is published.
   useEffect(() => {
@@ -74,7 +74,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
     const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
-    writing.write(merge(text, plain(base.text), plain(other.text), { mine: t('your draft'), theirs: user }).text);
+    writing.write(merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), { mine: t('your draft'), theirs: user }).text);
     onReview(true);
     setState(IDLE);
     // Tags and description that only the others have changed are theirs from now on.
@@ -91,7 +91,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
 
   const drafted = (): Change => {
     const own = gray ? {} : { configTags: fields.tags, desc: fields.description || undefined };
-    const change = changeOf(name, source, withEndsOf(base.text, writing.now()), { ...own, type: fields.type });
+    const change = changeOf(name, source, restoreLineEndings(base.text, writing.now()), { ...own, type: fields.type });
     return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
 
@@ -121,7 +121,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
       await finish({ ...(await sendChanges([change], route)), change });
     } catch (error) {
       // The rules have changed since the page was opened.
-      if (needsApproval(error) || (error instanceof Refusal && error.isForbidden)) return refresh().then(() => ask());
+      if (needsApproval(error) || (error instanceof ApiError && error.isForbidden)) return refresh().then(() => ask());
       if (!isConflict(error)) throw error;
       const now = await published();
       if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);
@@ -135,7 +135,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const withDraft = async (work: (text: string) => Promise<void>): Promise<void> => {
     const text = writing.now();
     const isNew = writing.base.md5 === '';
-    if (state.busy || asked || text.trim() === '' || (theirs && hasMarks(text)) || !(writing.isChanged || text !== original || isNew)) return;
+    if (state.busy || asked || text.trim() === '' || (theirs && hasConflictMarkers(text)) || !(writing.isChanged || text !== original || isNew)) return;
     setState({ ...IDLE, busy: true });
     try {
       await work(text);
@@ -176,7 +176,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
     theirs,
     newer: isUntouched ? null : newer,
     isCurrent,
-    isMarked: theirs !== null && hasMarks(writing.text),
+    isMarked: theirs !== null && hasConflictMarkers(writing.text),
     /** Publishes now. A syntax error leads to the dialog. */
     publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
 import { type Audience, type Listeners, addressesOf, audienceOf, ruleOf } from '../../lib/published';
-import { grown, nextStep } from '../../lib/steps';
+import { expandAddresses, nextStep } from '../../lib/steps';
 import { Time } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayscope';
@@ -42,7 +42,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
               {t('Stop gray release')}
             </button>
             {next !== null && (
-              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: grown(reached, addresses, next) })}>
+              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: expandAddresses(reached, addresses, next) })}>
                 {t('Expand to {{count}} addresses', { count: next })}
               </button>
             )}

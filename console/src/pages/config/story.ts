@@ -16,14 +16,14 @@ export const joined = (reasons: string[]): string =>
     return all && new TextEncoder().encode(longer).length > BYTES_MAX ? all : longer;
   }, '');
 
-export interface Story {
+export interface GrayHistory {
   /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
   reason: string;
   /** The stable content when it began; `null`: no stable version was published since. */
   base: string | null;
 }
 
-export async function storyOf(name: ConfigName, gray: GrayVersion): Promise<Story> {
+export async function grayHistoryOf(name: ConfigName, gray: GrayVersion): Promise<GrayHistory> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
   const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');

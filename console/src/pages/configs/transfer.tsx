@@ -3,8 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, Suspense, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigHit, type Namespace, Refusal, postJson, upload } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { type ConfigHit, type Namespace, ApiError, postJson, upload } from '../../api';
+import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
 import { configIn } from '../../lib/archive';
 import { attributesOf } from '../../lib/attributes';
@@ -62,7 +62,7 @@ interface Transferred extends Released {
 /** The server rejects configs individually. If an approval rule is the cause, the whole release needs another mode. */
 function unlessRuled(told: Transferred): Transferred {
   const ruled = told.failData?.find(one => isApprovalText(one.message ?? ''));
-  if (ruled) throw new Refusal(403, ruled.message!);
+  if (ruled) throw new ApiError(403, ruled.message!);
   return told;
 }
 
@@ -128,7 +128,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
   const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('Overwrite'), 'same content': t('unchanged') };
-  const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
+  const named = (all: Item[] = [], more: (message: string) => string | undefined = localizeMessage): string[] =>
     all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
   const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;

@@ -2,14 +2,14 @@
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Refusal, post } from '../../api';
+import { ApiError, post } from '../../api';
 import type { Plan, Status } from '../../lib/following';
 import { punct } from '../../lib/punctuation';
 import { idsOf } from '../../lib/registry';
 import { useRefresh } from '../../session';
 import { Field, FormDialog } from '../../ui/parts';
 import { Login } from '../import/login';
-import { understood } from '../import/said';
+import { toFieldError } from '../import/said';
 import { PlannedWrites } from './plan';
 import { FOLLOW } from './status';
 
@@ -17,7 +17,7 @@ import { FOLLOW } from './status';
 const TAKEN = /is already syncing with that registry/;
 
 /** With `now`, the form edits the running sync. */
-export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
+export function SyncForm({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [typed, setTyped] = useState({ url: now?.url ?? '', user: now?.user ?? '', password: '', configs: now?.decides ?? 'theirs', namespaces: now?.namespaces.join(', ') ?? '', takeOver: false, decrypt: now?.decrypts ?? false });
@@ -26,7 +26,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
   const [plan, setPlan] = useState<Plan | null>(null);
   const form = useRef<HTMLFormElement>(null);
   const isTaken = TAKEN.test(said);
-  const { about, words } = understood(isTaken ? '' : said);
+  const { about, words } = toFieldError(isTaken ? '' : said);
   useEffect(() => {
     if (about) form.current?.querySelector<HTMLElement>('[aria-invalid=true]')?.focus();
   }, [about, said]);
@@ -44,7 +44,7 @@ export function Begin({ now, onDone }: { now?: Status; onDone?: () => void }) {
     const { url, user, password, configs, namespaces, takeOver, decrypt } = typed;
     return post<T>(path, { url: url.trim(), remoteUser: user.trim(), remotePassword: password, decrypt, configs, namespaces: idsOf(namespaces), takeOver, readOnly: now?.isReadOnly ?? false })
       .then(then)
-      .catch((error: unknown) => setSaid(error instanceof Refusal ? error.said : String(error)))
+      .catch((error: unknown) => setSaid(error instanceof ApiError ? error.said : String(error)))
       .finally(() => setBusy(false));
   };
   const begin = (): Promise<unknown> => send(FOLLOW, () => refresh().then(onDone));

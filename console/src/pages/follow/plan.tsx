@@ -1,7 +1,7 @@
 // Lists the writes of the first comparison before the sync starts.
 
 import { useTranslation } from 'react-i18next';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import type { Plan, PlannedWrite } from '../../lib/following';
 
 /** Number of writes that are listed for each side. `rnacos follow nacos --dry-run` lists all. */
@@ -14,7 +14,7 @@ export function PlannedWrites({ plan }: { plan: Plan }) {
       {!plan.hasBase && <p className="warn">{t('No import has recorded a sync base with this registry. Items that exist on only one side are treated as new, even if they were deleted on the other side.')}</p>}
       {plan.warnings.map(warning => (
         <p className="warn" key={warning}>
-          {inOwnWords(warning)}
+          {localizeMessage(warning)}
         </p>
       ))}
       <Writes title={t('Writes to the remote registry: {{number}}', { number: plan.there.length })} writes={plan.there} open />

@@ -1,6 +1,6 @@
 // A list of things that need attention, each with its reason.
 
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 
 /** Each line is `what: why`. */
 export function Reasons({ lines }: { lines: string[] }) {
@@ -10,8 +10,8 @@ export function Reasons({ lines }: { lines: string[] }) {
         const [what = '', ...why] = line.split(': ');
         return (
           <li key={line}>
-            {inOwnWords(what)}
-            <span className="under">{inOwnWords(why.join(': '))}</span>
+            {localizeMessage(what)}
+            <span className="under">{localizeMessage(why.join(': '))}</span>
           </li>
         );
       })}

@@ -3,7 +3,7 @@
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { remove } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { type ItemKind, type Job, type Outcome, type Row, byKind, pathOfItem, percentOf } from '../../lib/imports';
 import { inList, punct } from '../../lib/punctuation';
 import { useRefresh } from '../../session';
@@ -65,7 +65,7 @@ export function Report({ job }: { job: Job }) {
         {dryRun && <> · {t('Nothing was written.')}</>}
       </p>
       {job.state === 'cancelled' && <Warning text={t('The import was canceled. Imported items are kept, and a new import continues from there.')} />}
-      {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${inOwnWords(brokenOff)}`} />}
+      {brokenOff && <Warning text={`${t('The import was interrupted. A new import continues from there.')} ${localizeMessage(brokenOff)}`} />}
       {isEmpty && !brokenOff && <p>{t('The source contains no data.')}</p>}
       {differing && job.configs > 0 && <Comparison job={job} differing={differing} />}
       {notices.length > 0 && <Notices notices={notices} />}
@@ -95,10 +95,10 @@ function Notices({ notices }: { notices: NonNullable<Job['report']['notices']> }
       <ul className="bullets">
         {notices.map(({ topic, text, count, names }) => (
           <li key={topic}>
-            {inOwnWords(text)}
+            {localizeMessage(text)}
             {count > 0 && (
               <p className="help">
-                {inList(names.slice(0, NAMES_MAX).map(inOwnWords))}
+                {inList(names.slice(0, NAMES_MAX).map(localizeMessage))}
                 {count > NAMES_MAX && <> · {t('{{count}} more', { count: count - NAMES_MAX })}</>}
               </p>
             )}
@@ -159,7 +159,7 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
                   </li>
                 ))}
               </ul>
-              {why && <p className="help">{inOwnWords(why)}</p>}
+              {why && <p className="help">{localizeMessage(why)}</p>}
             </div>
           ))}
         </details>
@@ -171,7 +171,7 @@ function List({ title, count, rows, isOpen = false }: { title: string; count: nu
 
 function Item({ text }: { text: string }) {
   const path = pathOfItem(text);
-  return path ? <Link to={path}>{inOwnWords(text)}</Link> : inOwnWords(text);
+  return path ? <Link to={path}>{localizeMessage(text)}</Link> : localizeMessage(text);
 }
 
 /** Whether the configs are really equal now, as the server has found by their MD5s. */

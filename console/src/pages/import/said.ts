@@ -1,10 +1,10 @@
 import i18next from 'i18next';
-import { inOwnWords } from '../../i18n/server';
-import { type About, aboutOf, plainOf } from '../../lib/registry';
+import { localizeMessage } from '../../i18n/server';
+import { type ErrorField, errorFieldOf, rootCauseOf } from '../../lib/registry';
 
 /** Maps a server error to a form field and its error message. */
-export function understood(said: string): { about: About | ''; words: string } {
+export function toFieldError(said: string): { about: ErrorField | ''; words: string } {
   if (!said) return { about: '', words: '' };
-  const [about, why] = [aboutOf(said), inOwnWords(plainOf(said))];
+  const [about, why] = [errorFieldOf(said), localizeMessage(rootCauseOf(said))];
   return { about, words: about === 'login' ? i18next.t('The remote registry rejected the login: {{why}}', { why }) : why };
 }

@@ -4,15 +4,15 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { type Namespace, Refusal, get, postJson, put } from '../../api';
+import { type Namespace, ApiError, get, postJson, put } from '../../api';
 import { PROPOSALS, type Rule } from '../../lib/proposals';
-import type { Released, Route } from '../../lib/release';
-import { APPROVALS, type Line, type Outlook, linesOf, lowers, rulesOf, strictest } from '../../lib/rules';
+import type { Released, ReleaseOptions } from '../../lib/release';
+import { APPROVALS, type Line, type RulesPreview, linesOf, relaxesRules, rulesOf, strictest } from '../../lib/rules';
 import { useRefresh, useSession } from '../../session';
 import { Loaded, Missing } from '../../ui/loaded';
 import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
 import { Release } from '../../ui/release';
-import { Approvers, Consequences, RuleList, canSkipApprovalIn, someOf, useCovered, useOutlook } from './rules';
+import { Approvers, Consequences, RuleList, canSkipApprovalIn, truncatedList, useCovered, useRulesPreview } from './rules';
 
 interface Props {
   namespace: Namespace;
@@ -21,7 +21,7 @@ interface Props {
 }
 
 const presentOf = async (namespaceId: string) => {
-  const [outlook, canSkipApproval] = await Promise.all([get<Outlook>(APPROVALS, { namespaceId }), canSkipApprovalIn(namespaceId)]);
+  const [outlook, canSkipApproval] = await Promise.all([get<RulesPreview>(APPROVALS, { namespaceId }), canSkipApprovalIn(namespaceId)]);
   return { ...outlook, canSkipApproval };
 };
 
@@ -67,18 +67,18 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
   const covered = useCovered();
   const [lines, setLines] = useState(first);
   const wanted = rulesOf(lines);
-  const outlook = useOutlook(namespaceId, wanted);
+  const outlook = useRulesPreview(namespaceId, wanted);
   const change = (at: number, part: Partial<Line>): void => setLines(lines.with(at, { ...lines[at]!, ...part }));
   return (
     <FormDialog
       title={title}
-      action={lowers(present, wanted) ? t('Relax rule…') : t('Save')}
+      action={relaxesRules(present, wanted) ? t('Relax rule…') : t('Save')}
       wide
       onClose={onClose}
       onDo={async () => {
         // Another administrator may have set a rule meanwhile, which these would remove.
         const now = await presentOf(namespaceId);
-        if (lowers(now.rules, wanted)) {
+        if (relaxesRules(now.rules, wanted)) {
           onLower({ present: now, wanted });
           return STAY;
         }
@@ -124,7 +124,7 @@ function Rules({ namespaceId, title, present, first, onLower, onClose }: RulesPr
         </button>
       </p>
       <Missing query={outlook}>{t('Could not determine the eligible approvers.')}</Missing>
-      {outlook.data && <Consequences outlook={outlook.data} saysLocked={!lowers(present, wanted)} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
+      {outlook.data && <Consequences outlook={outlook.data} saysLocked={!relaxesRules(present, wanted)} onCoverAi={() => !lines.some(one => one.isAi) && setLines(withAi(lines))} />}
     </FormDialog>
   );
 }
@@ -136,9 +136,9 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
   const needed = strictest(present.rules);
   const others = present.administrators.filter(one => one !== user);
   const isStuck = others.length < needed;
-  const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: Route): Promise<Released> => {
+  const send = async ({ dryRun, propose, reason, atMs, emergencyReason }: ReleaseOptions): Promise<Released> => {
     // These routes have no dry run. The dialog requests one after a rejection, to determine the allowed modes.
-    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw new Refusal(403, 'others must approve this change first');
+    if (dryRun && !propose && !(emergencyReason && (await canSkipApprovalIn(namespaceId)))) throw new ApiError(403, 'others must approve this change first');
     if (dryRun) return {};
     if (propose) return { proposal: (await postJson<{ id: number }>(PROPOSALS, {}, { reason, atMs, rules: { namespaceId, rules: wanted } })).id };
     await put(APPROVALS, { namespaceId, rules: JSON.stringify(wanted), emergencyReason });
@@ -165,14 +165,14 @@ function Lower({ namespace, present, wanted, onClose }: { namespace: Namespace; 
           <RuleList rules={wanted} />
         </div>
       </div>
-      {others.length > 0 && <p className="second">{t('Only administrators can approve this: {{names}}', { names: someOf(others) })}</p>}
-      {isStuck && <WayOut needed={needed} canSkipApproval={present.canSkipApproval} />}
+      {others.length > 0 && <p className="second">{t('Only administrators can approve this: {{names}}', { names: truncatedList(others) })}</p>}
+      {isStuck && <TooFewApproversHelp needed={needed} canSkipApproval={present.canSkipApproval} />}
     </Release>
   );
 }
 
 /** Explains how to relax a rule when too few administrators can approve. */
-export function WayOut({ needed, canSkipApproval }: { needed: number; canSkipApproval: boolean }) {
+export function TooFewApproversHelp({ needed, canSkipApproval }: { needed: number; canSkipApproval: boolean }) {
   const { t } = useTranslation();
   return (
     <div className="note warn" role="status">

@@ -7,12 +7,12 @@ import { useNavigate } from 'react-router';
 import { type ConfigHit, type Namespace, type Page, type ServiceHit, get, remove } from '../../api';
 import { AI_KINDS } from '../../lib/ai';
 import { text } from '../../lib/form';
-import { APPROVALS, type Outlook, strictest } from '../../lib/rules';
+import { APPROVALS, type RulesPreview, strictest } from '../../lib/rules';
 import { useRefresh } from '../../session';
 import { Loaded } from '../../ui/loaded';
 import { Dialog, Field, FormDialog, STAY } from '../../ui/parts';
 import { useNotify } from '../../ui/notice';
-import { holdingsOf } from './holdings';
+import { resourceCountsOf } from './holdings';
 import { canSkipApprovalIn } from './rules';
 
 /** Maximum number of names of each kind that are shown. */
@@ -32,8 +32,8 @@ export function Delete({ namespace, onRemoveRules, onClose }: { namespace: Names
       const [services, configs, held, { rules }, canSkipApproval] = await Promise.all([
         get<Page<ServiceHit> & { instances: number }>('v3/console/rnacos/services', { namespaceId, withInstances: true, pageNo: 1, pageSize: NAMED }),
         get<Page<ConfigHit>>('v3/console/rnacos/configs', { namespaceId, withoutAi: true, pageNo: 1, pageSize: NAMED }),
-        holdingsOf(namespaceId),
-        get<Outlook>(APPROVALS, { namespaceId }),
+        resourceCountsOf(namespaceId),
+        get<RulesPreview>(APPROVALS, { namespaceId }),
         canSkipApprovalIn(namespaceId),
       ]);
       return { services, configs, entries: AI_KINDS.reduce((sum, kind) => sum + held[kind], 0), isGuarded: strictest(rules) > 0, canSkipApproval };

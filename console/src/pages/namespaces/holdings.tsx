@@ -8,9 +8,9 @@ import { AI_KINDS, type AiKind, aiListPath } from '../../lib/ai';
 import { useRights } from '../../session';
 import { Loaded } from '../../ui/loaded';
 
-export const holdingsOf = (namespaceId: string): Promise<Record<AiKind | 'config' | 'variant' | 'proposal', number>> => get('v3/console/rnacos/namespaces/holdings', { namespaceId });
+export const resourceCountsOf = (namespaceId: string): Promise<Record<AiKind | 'config' | 'variant' | 'proposal', number>> => get('v3/console/rnacos/namespaces/holdings', { namespaceId });
 
-export function Holdings({ namespaceId }: { namespaceId: string }) {
+export function ResourceCounts({ namespaceId }: { namespaceId: string }) {
   const { t } = useTranslation();
   const rights = useRights();
   const [seesConfigs, seesServices, seesAi] = (['config', 'naming', 'ai'] as const).map(kind => rights.any('r', kind, namespaceId));
@@ -18,7 +18,7 @@ export function Holdings({ namespaceId }: { namespaceId: string }) {
     queryKey: ['holdings', namespaceId, seesServices],
     queryFn: async () => {
       // The holdings have only the services that are stored, not those that exist while an instance is registered.
-      const [held, services] = await Promise.all([holdingsOf(namespaceId), seesServices ? get<Page<ServiceHit>>('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 }) : null]);
+      const [held, services] = await Promise.all([resourceCountsOf(namespaceId), seesServices ? get<Page<ServiceHit>>('v3/console/rnacos/services', { namespaceId, pageNo: 1, pageSize: 1 }) : null]);
       return { ...held, service: services?.totalCount ?? 0 };
     },
   });

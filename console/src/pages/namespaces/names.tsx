@@ -4,7 +4,7 @@ import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type ConfigHit, type Namespace, type Page, get, post, postJson, put } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { text } from '../../lib/form';
 import { field } from '../../lib/together';
 import { useReadable, useRefresh } from '../../session';
@@ -115,5 +115,5 @@ async function copy(from: string, to: string): Promise<void> {
     const { failData } = await postJson<{ failData?: typeof failed }>('v3/console/cs/config/clone', { targetNamespaceId: to, policy: 'SKIP' }, ids.slice(at, at + AT_ONCE));
     failed.push(...(failData ?? []));
   }
-  if (failed[0]) throw new Error(i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', { count: failed.length, name: failed[0].dataId, reason: inOwnWords(failed[0].message ?? '') }));
+  if (failed[0]) throw new Error(i18next.t('Not cloned: {{count}}. {{name}}: {{reason}}', { count: failed.length, name: failed[0].dataId, reason: localizeMessage(failed[0].message ?? '') }));
 }

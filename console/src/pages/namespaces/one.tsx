@@ -5,9 +5,9 @@ import { type FormEvent, type ReactNode, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, useParams } from 'react-router';
 import { type Namespace, put } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { sentence } from '../../lib/format';
-import { COLOURS, type Colour, type NamespaceSettings, SETTINGS, letDiffer, settingsIn, useSettingsQuery } from '../../lib/namespaces';
+import { COLOURS, type Colour, type NamespaceSettings, SETTINGS, setEnvironmentKeys, settingsIn, useSettingsQuery } from '../../lib/namespaces';
 import { punct } from '../../lib/punctuation';
 import { strictest } from '../../lib/rules';
 import { useProposals } from '../../lib/waiting';
@@ -17,10 +17,10 @@ import { Empty, Loaded, Missing } from '../../ui/loaded';
 import { NamespaceName } from '../../ui/namespace';
 import { Head } from '../../ui/parts';
 import { useTitleOf } from '../../ui/proposal';
-import { WayOut } from './approvals';
+import { TooFewApproversHelp } from './approvals';
 import { type Asked, Dialogs } from './dialogs';
-import { Holdings } from './holdings';
-import { Approvers, Consequences, RuleList, canSkipApprovalIn, useOutlook } from './rules';
+import { ResourceCounts } from './holdings';
+import { Approvers, Consequences, RuleList, canSkipApprovalIn, useRulesPreview } from './rules';
 import { useModes } from './syntax';
 
 export function NamespacePage() {
@@ -70,11 +70,11 @@ function One({ namespace }: { namespace: Namespace }) {
       </Head>
       {settings.errors?.map(error => (
         <div key={error} className="note bad" role="alert">
-          <p>{sentence(inOwnWords(error))}</p>
+          <p>{sentence(localizeMessage(error))}</p>
         </div>
       ))}
       <Part title={t('Contents')}>
-        <Holdings namespaceId={id} />
+        <ResourceCounts namespaceId={id} />
         <p className="second">
           {t('Namespace ID')} <code>{id}</code>
         </p>
@@ -125,7 +125,7 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
   const { t } = useTranslation();
   const { isAdministrator } = useSession();
   const titleOf = useTitleOf();
-  const query = useOutlook(namespaceId, rules, isAdministrator);
+  const query = useRulesPreview(namespaceId, rules, isAdministrator);
   const outlook = query.isPlaceholderData ? undefined : query.data;
   const proposed = useProposals().data?.filter(one => one.phase === 'open' && one.rules?.namespaceId === namespaceId) ?? [];
   const isStuck = proposed.length > 0 && !!outlook && outlook.administrators.length <= strictest(rules);
@@ -138,7 +138,7 @@ function Approvals({ settings: { namespaceId, rules }, onAsk }: { settings: Name
           {t('Pending proposal:')} <Link to={`/proposals/${one.id}`}>{titleOf(one)}</Link>
         </p>
       ))}
-      {isStuck && <WayOut needed={strictest(rules)} canSkipApproval={canSkipApproval} />}
+      {isStuck && <TooFewApproversHelp needed={strictest(rules)} canSkipApproval={canSkipApproval} />}
       <Missing query={query}>{t('Could not determine the eligible approvers.')}</Missing>
       {outlook && <Consequences outlook={outlook} saysLocked={!isStuck} onCoverAi={() => onAsk('with AI')} />}
     </>
@@ -154,7 +154,7 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
   const add = (event: FormEvent): void => {
     event.preventDefault();
     void attempt(async () => {
-      await letDiffer(namespaceId, [typed.trim()], true);
+      await setEnvironmentKeys(namespaceId, [typed.trim()], true);
       setTyped('');
       await refresh();
     });
@@ -170,7 +170,7 @@ function Keys({ settings: { namespaceId, mayDiffer } }: { settings: NamespaceSet
             <li key={key}>
               <code>{key}</code>
               {canWrite && (
-                <button type="button" aria-label={t('Remove key {{key}}', { key })} onClick={() => void attempt(() => letDiffer(namespaceId, [key], false).then(refresh))}>
+                <button type="button" aria-label={t('Remove key {{key}}', { key })} onClick={() => void attempt(() => setEnvironmentKeys(namespaceId, [key], false).then(refresh))}>
                   ×
                 </button>
               )}

@@ -5,21 +5,21 @@ import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { get } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { sentence } from '../../lib/format';
 import { revealed } from '../../lib/hidden';
 import type { Rule } from '../../lib/proposals';
 import { rightsTo } from '../../lib/published';
 import { inList, punct } from '../../lib/punctuation';
-import { AI_RULE_GROUPS, APPROVALS, type Line, type Outlook, approversOf, isForAll, linesOf, strictest } from '../../lib/rules';
+import { AI_RULE_GROUPS, APPROVALS, type Line, type RulesPreview, approversOf, isForAll, linesOf, strictest } from '../../lib/rules';
 import '../../styles/namespaces.css';
 
 /** Whether the user has the emergency role. The server reports this for any config. */
 export const canSkipApprovalIn = async (namespaceId: string): Promise<boolean> => (await rightsTo({ namespaceId, groupName: 'DEFAULT_GROUP', dataId: 'any' })).emergency;
 
 /** Previews the rules. The result includes them as `about`, because the previous result is kept while loading. */
-export const useOutlook = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
-  useQuery({ queryKey: ['approvals', namespaceId, rules], queryFn: async () => ({ ...(await get<Outlook>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })), about: rules }), placeholderData: keepPreviousData, enabled });
+export const useRulesPreview = (namespaceId: string, rules: readonly Rule[], enabled = true) =>
+  useQuery({ queryKey: ['approvals', namespaceId, rules], queryFn: async () => ({ ...(await get<RulesPreview>(APPROVALS, { namespaceId, rules: JSON.stringify(rules) })), about: rules }), placeholderData: keepPreviousData, enabled });
 
 function useApprovals(): (count: number) => string {
   const { t } = useTranslation();
@@ -71,9 +71,9 @@ export function RuleList({ rules, below }: { rules: readonly Rule[]; below?: (li
 const NAMED = 12;
 const LISTED_MAX = 100;
 
-export const someOf = (names: readonly string[]): string => inList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
+export const truncatedList = (names: readonly string[]): string => inList(names.length > NAMED ? [...names.slice(0, NAMED), '…'] : names);
 
-type Known = Outlook & { about: readonly Rule[] };
+type Known = RulesPreview & { about: readonly Rule[] };
 
 /** The eligible approvers for a rule. They include the author, whose approval does not count. */
 export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
@@ -81,7 +81,7 @@ export function Approvers({ line, outlook }: { line: Line; outlook: Known }) {
   const names = approversOf(line, outlook.about, outlook);
   return (
     <>
-      <span className="under">{t('Eligible approvers ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: someOf(names) })}</span>
+      <span className="under">{t('Eligible approvers ({{number}}): {{names}}', { number: names.length < LISTED_MAX ? names.length : `${LISTED_MAX}+`, names: truncatedList(names) })}</span>
       {names.length <= line.approvals && (
         <span className="under warn">{t('Not enough approvers: this rule requires {{needed}} users with write access, including the author.', { needed: line.approvals + 1 })}</span>
       )}
@@ -102,7 +102,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
     <>
       {isLocked && (
         <p className="warn">
-          {t('Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.', { needed: needed + 1, names: someOf(administrators) })}
+          {t('Relaxing this rule later requires {{needed}} administrators. Current administrators: {{names}}. To add one, assign the role ROLE_ADMIN to a user.', { needed: needed + 1, names: truncatedList(administrators) })}
         </p>
       )}
       {saysLocked && (isLocked || isShort) && (
@@ -115,7 +115,7 @@ export function Consequences({ outlook, saysLocked = true, onCoverAi }: { outloo
       {/* The other server warnings are shown above, next to their rules. */}
       {warnings.filter(one => one.includes('feature level')).map(one => (
         <p key={one} className="warn">
-          {sentence(inOwnWords(one))}
+          {sentence(localizeMessage(one))}
         </p>
       ))}
       {Object.keys(programs).length > 0 && (

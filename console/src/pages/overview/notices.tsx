@@ -3,7 +3,7 @@
 import type { UseQueryResult } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { namesOf } from '../../lib/proposals';
 import { punct } from '../../lib/punctuation';
 import { useWaiting } from '../../lib/waiting';
@@ -51,7 +51,7 @@ export function FailingWebhooks({ query }: { query: UseQueryResult<Hook[]> }) {
       <div key={hook.number} className="note warn" role="status">
         <p>
           <strong>{hook.isStopped ? t('Webhook {{name}} has stopped.', { name: hook.name || hook.host }) : t('Webhook {{name}} is failing.', { name: hook.name || hook.host })}</strong>{' '}
-          {inOwnWords(hook.error ?? '')}
+          {localizeMessage(hook.error ?? '')}
           {!!hook.failingSinceMs && (
             <span className="under">
               {t('Unhealthy since')} <Time ms={hook.failingSinceMs} />

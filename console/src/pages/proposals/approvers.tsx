@@ -6,7 +6,7 @@ import { inList } from '../../lib/punctuation';
 import { rulesOf } from '../../lib/rules';
 import { useSession } from '../../session';
 import { useNamespaceName } from '../../ui/namespace';
-import { someOf, useOutlook } from '../namespaces/rules';
+import { truncatedList, useRulesPreview } from '../namespaces/rules';
 import { entryOf } from './change';
 
 /** Approvers are looked up only for proposals with at most this many configs. */
@@ -19,7 +19,7 @@ export function ProposalApprovers({ proposal: { configs, rules, editors, approva
   const namespaces = rules ? [rules.namespaceId] : [...new Set(configs.map(one => one.namespaceId))];
   // Previewing a rule for a single config lists the users who can write it. A rule cannot select a single AI entry.
   const canList = isAdministrator && namespaces.length === 1 && configs.length <= CONFIGS_MAX && !configs.some(entryOf);
-  const { data } = useOutlook(namespaces[0] ?? '', rulesOf(configs.map(one => ({ ...one, approvals: 1 }))), canList);
+  const { data } = useRulesPreview(namespaces[0] ?? '', rulesOf(configs.map(one => ({ ...one, approvals: 1 }))), canList);
   const lists = !canList || !data ? [] : rules ? [data.administrators] : data.approvers;
   const names = (lists[0] ?? []).filter(name => lists.every(list => list.includes(name)) && !editors.includes(name) && !approvals.includes(name));
   return (
@@ -28,7 +28,7 @@ export function ProposalApprovers({ proposal: { configs, rules, editors, approva
         {rules ? t('Approvers must be administrators.') : t('Approvers need write access to everything that this proposal changes in {{place}}.', { place: inList(namespaces.map(id => namespaceName(id))) })}{' '}
         {!rules && !isAdministrator && t('An administrator can tell you who has it.')}
       </p>
-      {names.length > 0 && <p>{t('Can approve: {{names}}', { names: someOf(names) })}</p>}
+      {names.length > 0 && <p>{t('Can approve: {{names}}', { names: truncatedList(names) })}</p>}
     </>
   );
 }

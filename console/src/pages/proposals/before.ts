@@ -10,7 +10,7 @@ import { compare } from '../ai/numbers';
 const ROWS_MAX = 500;
 
 /** The stable version at a given time (default: now); `null` if none existed. */
-export async function generalText(name: ConfigName, atMs?: number): Promise<string | null> {
+export async function stableContentAt(name: ConfigName, atMs?: number): Promise<string | null> {
   const now = await get<Config | null>('v3/console/cs/config', { ...name });
   if (atMs === undefined) return now?.content ?? null;
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai';
 import { sentence } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
@@ -17,8 +17,8 @@ import { indented } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
 import '../../styles/ai.css';
 import { NamespaceName } from '../../ui/namespace';
-import { Apart, Attributes } from '../../ui/release/preview';
-import { generalText } from './before';
+import { UnaffectedClients, Attributes } from '../../ui/release/preview';
+import { stableContentAt } from './before';
 import { ResourceChange } from './resource';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
@@ -87,7 +87,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   // The clients of a new gray version have the content of the config so far.
   const isNewGray = !entry && Boolean(name.grayName) && content !== null && (isOpen ? !isOutdated && !earlier && text.live === null : name.oldMd5 === '');
   const endedMs = isOpen ? undefined : proposal.endedMs;
-  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewGray && shows });
+  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => stableContentAt(nameOf(name), endedMs), enabled: isNewGray && shows });
   const before = (isNewGray ? general.data : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? indented(one) : one);
   const resource = name.resourceRevision === undefined ? null : entry;
@@ -105,10 +105,10 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
         <Attributes changed={changed} />
         {syntaxError && (
           <p className="bad" role="alert">
-            <strong>{t('Syntax error.')}</strong> {sentence(inOwnWords(syntaxError))}
+            <strong>{t('Syntax error.')}</strong> {sentence(localizeMessage(syntaxError))}
           </p>
         )}
-        {shows && isOpen && !entry && !name.grayName && content !== null && <Apart name={name} ending={ending} />}
+        {shows && isOpen && !entry && !name.grayName && content !== null && <UnaffectedClients name={name} ending={ending} />}
         {isOpen && earlier && (
           <p className="second">
             <Link to={`/proposals/${earlier.id}`}>{t('Based on proposal {{number}}, which is scheduled earlier.', { number: earlier.id })}</Link>

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api';
-import { plain } from '../../lib/ends';
+import { normalizeLineEndings } from '../../lib/ends';
 import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
 import { nameOf, rightsTo } from '../../lib/published';
 import { type Change, revise, sendChanges } from '../../lib/release';
@@ -37,7 +37,7 @@ export function EmergencyPublish({ proposal: { id, revision, configs, author, re
   if (!rights?.emergency) return null;
   return (
     <>
-      <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => plain(one.content ?? ''))))}>
+      <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => normalizeLineEndings(one.content ?? ''))))}>
         {t('Emergency publish…')}
       </button>
       {changes && (

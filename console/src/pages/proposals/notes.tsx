@@ -4,14 +4,14 @@ import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type HistoryRow, type Page, get } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { aiVersionsPath } from '../../lib/ai';
-import { ahead, moment, sentence } from '../../lib/format';
+import { formatSchedule, moment, sentence } from '../../lib/format';
 import { namespacePath, readSettings, settingsIn } from '../../lib/namespaces';
 import { configPath } from '../../lib/paths';
-import { type Proposal, type ProposedText, isEmergencyPublished, lastWords } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals';
 import { nameOf } from '../../lib/published';
-import { lowers } from '../../lib/rules';
+import { relaxesRules } from '../../lib/rules';
 import { Arrival, UndoButton } from '../../ui/release/after';
 import { entryOf } from './change';
 import { useWasTimed } from './timed';
@@ -28,17 +28,17 @@ const Note = ({ tone = '', children }: { tone?: string; children: React.ReactNod
 export function Notes({ proposal, texts }: { proposal: Proposal; texts: ProposedText[] | undefined }) {
   const { t, i18n } = useTranslation();
   const { phase, isOutdated, isApproved, schedule, error, endedBy, warnings = [] } = proposal;
-  const why = sentence(inOwnWords(error));
+  const why = sentence(localizeMessage(error));
   if (phase === 'published' || isEmergencyPublished(proposal)) return <Published proposal={proposal} texts={texts} />;
   if (phase === 'withdrawn') return why && <Note>{why}</Note>;
   if (phase === 'rejected') {
     return (
       <Note tone="bad">
-        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
+        <strong>{t('Rejected by {{user}}:', { user: endedBy || t('another user') })}</strong> {closingComment(proposal)?.text}
       </Note>
     );
   }
-  const when = schedule && { time: ahead(schedule.atMs, i18n.language), user: schedule.user || t('another user') };
+  const when = schedule && { time: formatSchedule(schedule.atMs, i18n.language), user: schedule.user || t('another user') };
   return (
     <>
       {isOutdated && proposal.rules && <OtherRules id={proposal.id} {...proposal.rules} />}
@@ -62,7 +62,7 @@ export function Notes({ proposal, texts }: { proposal: Proposal; texts: Proposed
         .filter(one => !one.startsWith('the proposal is outdated') && !(isOutdated && one.startsWith('too few')))
         .map(one => (
           <Note key={one} tone="warn">
-            {sentence(inOwnWords(one))}
+            {sentence(localizeMessage(one))}
           </Note>
         ))}
     </>
@@ -75,7 +75,7 @@ function OtherRules({ id, namespaceId, rules }: { id: number } & NonNullable<Pro
   const { data, isPending } = useQuery({ queryKey: ['rules since', id], queryFn: readSettings, gcTime: 0 });
   if (isPending) return null;
   const present = settingsIn(data, namespaceId).rules;
-  if (data && !lowers(present, rules) && !lowers(rules, present)) return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
+  if (data && !relaxesRules(present, rules) && !relaxesRules(rules, present)) return <Note>{t('The rules already match this proposal. You can close it.')}</Note>;
   return (
     <div className="note warn" role="status">
       <p>{t('The rules changed in the meantime. Propose the change again on the namespace page.')}</p>

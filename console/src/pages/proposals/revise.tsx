@@ -2,12 +2,12 @@
 
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { choose, hasMarks } from '../../lib/merge';
+import { resolveConflicts, hasConflictMarkers } from '../../lib/merge';
 import { partsOf } from '../../lib/moments';
 import { part } from '../../lib/part';
-import { type Proposal, type ProposedText, isEmergencyPublished, lastWords } from '../../lib/proposals';
+import { type Proposal, type ProposedText, isEmergencyPublished, closingComment } from '../../lib/proposals';
 import { type Change, revise } from '../../lib/release';
-import { changesOf, renewed } from '../../lib/renewed';
+import { changesOf, rebasedContent } from '../../lib/renewed';
 import type { Read } from '../../ui/editor';
 import { FormDialog, STAY } from '../../ui/parts';
 import { Release } from '../../ui/release';
@@ -25,16 +25,16 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
   const isOpen = proposal.phase === 'open';
   const isOutdated = texts.some(one => one.isOutdated);
   const title = isOutdated || !isOpen ? t('Propose again') : t('Edit proposal');
-  const [drafts, setDrafts] = useState(() => texts.map(one => renewed(one, { mine: t('proposed'), theirs: t('published') })));
+  const [drafts, setDrafts] = useState(() => texts.map(one => rebasedContent(one, { mine: t('proposed'), theirs: t('published') })));
   const [first] = useState(drafts);
   const [edition, setEdition] = useState(0);
   /** Pending editor input. */
   const [reads] = useState(() => new Map<number, Read>());
   const now = (): string[] => drafts.map((draft, at) => reads.get(at)?.() ?? draft);
-  const isMarked = drafts.some(hasMarks);
+  const isMarked = drafts.some(hasConflictMarkers);
   const shown = drafts.map((_, at) => at).filter(at => texts[at]!.content !== null && (!isOutdated || !isOpen || texts[at]!.isOutdated));
   const take = (whose: 'mine' | 'theirs'): void => {
-    setDrafts(now().map(one => choose(one, whose)));
+    setDrafts(now().map(one => resolveConflicts(one, whose)));
     reads.clear();
     setEdition(before => before + 1);
   };
@@ -66,7 +66,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
       onClose={onClose}
       onDo={async () => {
         const next = now();
-        if (next.some(hasMarks)) throw new Error(t('Resolve all conflicts first.'));
+        if (next.some(hasConflictMarkers)) throw new Error(t('Resolve all conflicts first.'));
         const all = changesOf(proposal.configs, texts, next);
         if (all.length === 0) throw new Error(t('No changes.'));
         setDrafts(next);
@@ -77,7 +77,7 @@ export function Revise({ proposal, texts, onRevised, onClose }: { proposal: Prop
     >
       {proposal.phase === 'rejected' && !isEmergencyPublished(proposal) && (
         <p>
-          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong> {lastWords(proposal)?.text}
+          <strong>{t('Rejected by {{user}}:', { user: proposal.endedBy || t('another user') })}</strong> {closingComment(proposal)?.text}
         </p>
       )}
       {isOutdated && <p className="second">{t('Changes published by others were merged into the content.')}</p>}

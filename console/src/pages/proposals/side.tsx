@@ -4,9 +4,9 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { put } from '../../api';
 import { text } from '../../lib/form';
-import { ahead } from '../../lib/format';
+import { formatSchedule } from '../../lib/format';
 import { partsOf } from '../../lib/moments';
-import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, lastWords } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
 import { NamespaceName } from '../../ui/namespace';
@@ -106,7 +106,7 @@ function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClo
     }
     await (action === 'schedule' ? onReadAgain() : refresh());
   };
-  const time = schedule && ahead(schedule.atMs, i18n.language);
+  const time = schedule && formatSchedule(schedule.atMs, i18n.language);
   return (
     <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')} onClose={onClose} onDo={decide}>
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
@@ -183,7 +183,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('another user') });
   const hurried = isEmergencyPublished(proposal);
-  const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
+  const reason = phase === 'rejected' || hurried ? closingComment(proposal) : undefined;
   const published = useWasTimed(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
   const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };
   const timed = [

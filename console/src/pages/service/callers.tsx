@@ -19,7 +19,7 @@ const CONFIGS_MAX = 4;
 /** Maximum number of instances with a row of their own. Unhealthy ones come first. */
 const INSTANCES_MAX = 12;
 
-export function WhoCalls({ service, instances }: { service: ServiceName; instances: Instance[] }) {
+export function ServiceDependencies({ service, instances }: { service: ServiceName; instances: Instance[] }) {
   const { t } = useTranslation();
   const query = useNeighbours(service);
   return (
@@ -160,7 +160,7 @@ function Calls({ found }: { found: Neighbours }) {
 }
 
 /** The callers affected if a service loses its last instances. */
-export function Noticed({ service, isCutOff }: { service: ServiceName; isCutOff: boolean }) {
+export function AffectedCallers({ service, isCutOff }: { service: ServiceName; isCutOff: boolean }) {
   const { t } = useTranslation();
   const { data } = useNeighbours(service);
   if (!data || data.callerCount === 0) return null;

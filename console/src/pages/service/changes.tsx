@@ -3,7 +3,7 @@ import { useTranslation } from 'react-i18next';
 import { type AuditRow, get } from '../../api';
 import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
-import { Acts } from '../../ui/acts';
+import { AuditRows } from '../../ui/acts';
 import { Empty, Loaded } from '../../ui/loaded';
 
 const SIZE = 100;
@@ -21,7 +21,7 @@ export function Changes({ service }: { service: ServiceName }) {
   const own = (all: AuditRow[]): AuditRow[] => all.filter(row => row.target === target || row.target.startsWith(`${target} `));
   return (
     <Loaded query={query} empty={found => own(found.items).length === 0 && <Empty title={t('No changes yet')} about={t('Instance registrations by applications are not listed.')} />}>
-      {found => <Acts rows={own(found.items)} caption={t('Changes')} />}
+      {found => <AuditRows rows={own(found.items)} caption={t('Changes')} />}
     </Loaded>
   );
 }

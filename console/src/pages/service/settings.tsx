@@ -3,13 +3,13 @@ import i18next from 'i18next';
 import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { Refusal, get, put, remove } from '../../api';
+import { ApiError, get, put, remove } from '../../api';
 import type { ServiceName } from '../../lib/instances';
 import * as together from '../../lib/together';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog } from '../../ui/parts';
-import { Noticed } from './callers';
+import { AffectedCallers } from './callers';
 
 interface ClusterSet {
   healthChecker: { type: string };
@@ -86,7 +86,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   const [deleting, setDeleting] = useState(false);
   const [cluster, setCluster] = useState<string | null>(null);
   const query = useQuery({ queryKey: ['service', service], queryFn: () => get<Described>('v3/console/ns/service', { ...service }) });
-  if (query.error instanceof Refusal && query.error.status === 404) {
+  if (query.error instanceof ApiError && query.error.status === 404) {
     return <Empty title={t('This service no longer exists')} about={t('A service and its settings are removed one minute after its last instance.')} />;
   }
   return (
@@ -134,7 +134,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
               }}
             >
               <p className="second">{t('Its settings are also deleted.')}</p>
-              <Noticed service={service} isCutOff />
+              <AffectedCallers service={service} isCutOff />
             </FormDialog>
           )}
         </div>

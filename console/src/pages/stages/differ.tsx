@@ -3,7 +3,7 @@
 import { useQueryClient } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { letDiffer, useNamespaceSettings } from '../../lib/namespaces';
+import { setEnvironmentKeys, useNamespaceSettings } from '../../lib/namespaces';
 import { inList } from '../../lib/punctuation';
 import { forgetKeysOfBrowser, keysOfBrowser } from '../../lib/stages';
 import { useRights, useSession } from '../../session';
@@ -17,7 +17,7 @@ function useChoice(stages: string[]): [writable: string[], set: (keys: string[],
   const writable = stages.filter(id => rights.all('w', 'config', id));
   const set = async (keys: string[], may: boolean): Promise<void> => {
     try {
-      for (const id of writable) await letDiffer(id, keys, may);
+      for (const id of writable) await setEnvironmentKeys(id, keys, may);
     } finally {
       await client.invalidateQueries({ queryKey: ['namespace settings'] });
     }
@@ -26,7 +26,7 @@ function useChoice(stages: string[]): [writable: string[], set: (keys: string[],
 }
 
 /** One checkbox covers all environments: an address that is preserved in production must not be overwritten in staging. */
-export function MayDiffer({ name, stages }: { name: string; stages: string[] }) {
+export function EnvironmentKeyToggle({ name, stages }: { name: string; stages: string[] }) {
   const { t } = useTranslation();
   const settings = useNamespaceSettings();
   const place = useNamespaceName();

@@ -30,7 +30,7 @@ interface Props {
   onPromote: (from: string, to: string) => void;
 }
 
-export function Inside({ row, stages, from, to, keys, differing, onPromote }: Props) {
+export function ExpandedRow({ row, stages, from, to, keys, differing, onPromote }: Props) {
   const { t } = useTranslation();
   const place = useNamespaceName();
   const rights = useRights();

@@ -8,7 +8,7 @@ import { masked, maskedValue } from '../../lib/secrets';
 import type { Row } from '../../lib/stages';
 import { MaskBar } from '../../ui/masked';
 import { NamespaceName, useNamespaceName } from '../../ui/namespace';
-import { MayDiffer } from './differ';
+import { EnvironmentKeyToggle } from './differ';
 
 /** Maximum number of keys that are listed. */
 const KEYS_MAX = 200;
@@ -75,7 +75,7 @@ export function ByKey({ row, stages, keys, differing }: Props) {
                   <Key name={key} />
                 </th>
                 <td className="nowrap" data-column={t('Environment-specific')}>
-                  <MayDiffer name={plainKey(key)} stages={stages} />
+                  <EnvironmentKeyToggle name={plainKey(key)} stages={stages} />
                 </td>
                 {values.map((value, at) => (
                   <td key={stages[at]} className={keys[at] ? 'mono' : 'mono no-phone'} data-column={place(stages[at]!)}>

@@ -11,7 +11,7 @@ import { type Row, canPromote, nameOf } from '../../lib/stages';
 import { useRights } from '../../session';
 import { NamespaceName } from '../../ui/namespace';
 import { Time, useFilters } from '../../ui/parts';
-import { Inside } from './inside';
+import { ExpandedRow } from './inside';
 import { Key, Letter } from './keys';
 
 interface Props {
@@ -124,7 +124,7 @@ function OneConfig({ row, isPromotable, stages, from, to, chosen, onChoose, onPr
       {isShown && (
         <tr className="inside">
           <td colSpan={stages.length + 3}>
-            <Inside row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onPromote={(from, to) => onPromote(row, from, to)} />
+            <ExpandedRow row={row} stages={stages} from={from} to={to} keys={keys} differing={differing} onPromote={(from, to) => onPromote(row, from, to)} />
           </td>
         </tr>
       )}

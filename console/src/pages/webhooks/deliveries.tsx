@@ -3,7 +3,7 @@
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import { get } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { punct } from '../../lib/punctuation';
 import { Columns } from '../../ui/columns';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -43,7 +43,7 @@ export function Deliveries({ hook, onClose }: { hook: Hook; onClose: () => void 
                   <td>{contentOf(one)}</td>
                   <td className={one.isAccepted ? 'second' : 'bad'}>
                     {one.isAccepted ? t('Delivered') : t('Failed')}
-                    <span className="under">{one.error ? inOwnWords(one.error) : one.status}</span>
+                    <span className="under">{one.error ? localizeMessage(one.error) : one.status}</span>
                   </td>
                   <td className="n no-phone second">{one.tookMs} ms</td>
                 </tr>

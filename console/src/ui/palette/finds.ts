@@ -4,7 +4,7 @@ import { keepPreviousData, useQueries } from '@tanstack/react-query';
 import { type ConfigHit, type Lost, type MachineInstance, type Page, type Params, type ServiceHit, get } from '../../api';
 import { type AiHit, findAi } from '../../lib/ai';
 import { lostNamed } from '../../lib/lost';
-import { best, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
+import { best, hasWords, isLikeAddress, interpretationsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { useNamespaceName } from '../namespace';
 
@@ -16,7 +16,7 @@ const CONTENT_CHARACTERS_MIN = 3;
 
 type NamedService = Pick<ServiceHit, 'namespaceId' | 'groupName' | 'name'>;
 
-export interface Finds {
+export interface SearchResults {
   configs: ConfigHit[];
   contents: ConfigHit[];
   /** Also those that have lost their last instance. */
@@ -36,11 +36,11 @@ async function findServices(params: Params & { name: string }): Promise<NamedSer
 }
 
 /** `isRested`: typing has paused, so the content of configs is searched too. */
-export function useFinds(text: string, isRested: boolean): Finds {
+export function useSearchResults(text: string, isRested: boolean): SearchResults {
   const rights = useRights();
   const { isAdministrator } = useSession();
   const place = useNamespaceName();
-  const readings = readingsOf(text, useReadable());
+  const readings = interpretationsOf(text, useReadable());
   const [configs, services] = [rights.any('r', 'config'), rights.any('r', 'naming')];
   const search = <T,>(what: string, enabled: boolean, ask: () => Promise<T>) => ({
     queryKey: ['palette', what, text, readings],

@@ -10,11 +10,11 @@ import { inList, punct } from '../../lib/punctuation';
 import { recent } from '../../lib/recent';
 import { maskedLine } from '../../lib/secrets';
 import { useProposals } from '../../lib/waiting';
-import { type Verb, beginsWords, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
+import { type Verb, beginsWords, hasWords, isLikeAddress, interpretationsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { NamespaceName, useNamespaceName } from '../namespace';
 import { ProposalState, useTitleOf } from '../proposal';
-import type { Finds } from './finds';
+import type { SearchResults } from './finds';
 import { type KnownPage, usePages, wordsOf } from './pages';
 
 /** An action asks first, in a dialog of its own. */
@@ -43,7 +43,7 @@ const ACTIONS_ASKED = 8;
 interface Wanted {
   verb: Verb;
   text: string;
-  finds: Finds;
+  finds: SearchResults;
   /** Refers to the page behind the palette. */
   here: string;
 }
@@ -134,7 +134,7 @@ export function useGroups({ verb, text, finds, here }: Wanted): Group[] {
   const matching = pages.all.filter(page => beginsWords(text, wordsOf(page)));
   const machines = [...new Set(finds.machines.map(one => one.ip))];
   const query = encodeURIComponent(text);
-  const named = new URLSearchParams({ ...readingsOf(text, readable)[0] }).toString();
+  const named = new URLSearchParams({ ...interpretationsOf(text, readable)[0] }).toString();
   const configLists = [
     { id: 'all names', title: t('Configs with “{{text}}” in the Data ID', { text }), hint: '', to: `/configs?${named}` },
     { id: 'all contents', title: t('Configs that contain “{{text}}”', { text }), hint: '', to: `/configs?content=${query}` },

@@ -7,16 +7,16 @@ import { Link, useNavigate } from 'react-router';
 import { type ConfigName, type HistoryRow, type Page, get } from '../../api';
 import { AI_GROUPS, aiKindName } from '../../lib/ai';
 import { configPath } from '../../lib/paths';
-import { type Spread, nameOf, listenersOf, spreadOf } from '../../lib/published';
+import { type DeliveryStatus, nameOf, listenersOf, deliveryStatusOf } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
-import { type Change, type Made, NoWayBack, type Route, type Undone, inverse, stays, undo } from '../../lib/release';
+import { type Change, type CompletedRelease, NotRevertibleError, type ReleaseOptions, type Undone, inverse, stays, undo } from '../../lib/release';
 import { useRefresh } from '../../session';
 import { NamespaceName } from '../namespace';
 import { Cells, Dialog } from '../parts';
 import { Release } from '../release';
 import { useNotify } from '../notice';
 import { useGrayScope } from '../grayscope';
-import { Overtaken } from './overtaken';
+import { SupersededChange } from './overtaken';
 import { SHOWN_MAX } from './preview';
 
 /** A config, or one of its gray versions. */
@@ -27,7 +27,7 @@ const WATCHED_MAX = 20;
 /** Changes that the question before an undo lists. */
 const LISTED_MAX = 50;
 
-const isComplete = ({ have, all, apart }: Spread): boolean => have + apart.count >= all;
+const isComplete = ({ have, all, apart }: DeliveryStatus): boolean => have + apart.count >= all;
 
 const some = (addresses: string[]): string => inList(addresses.slice(0, 3)) + (addresses.length > 3 ? ' …' : '');
 
@@ -37,7 +37,7 @@ export function Arrival({ targets }: { targets: readonly Target[] }) {
   const watched = targets.slice(0, WATCHED_MAX).map(one => ({ name: nameOf(one), grayName: one.grayName }));
   const { data } = useQuery({
     queryKey: ['arrival', watched],
-    queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => spreadOf(await listenersOf(name), grayName))),
+    queryFn: () => Promise.all(watched.map(async ({ name, grayName }) => deliveryStatusOf(await listenersOf(name), grayName))),
     // A client that is late after some seconds may stay so.
     refetchInterval: ({ state }) => {
       const isEarly = state.dataUpdateCount < 10;
@@ -90,13 +90,13 @@ const grayReleaseIn = (changes: Step[]): Step | undefined =>
   changes.find(one => one.grayName === 'beta' && one.action === 'create' && changes.every(other => isSameConfig(one, other) && (other === one || other.action !== 'create')));
 
 /** Reverts a release, immediately or by the route that a rule requires. `onUndone` replaces the notice above the page. */
-export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made; asks?: boolean; onUndone?: () => unknown; onClose: () => void }) {
+export function Undoing({ made, asks = false, onUndone, onClose }: { made: CompletedRelease; asks?: boolean; onUndone?: () => unknown; onClose: () => void }) {
   const { t } = useTranslation();
   const notify = useNotify();
   const go = useNavigate();
   /** Changes that the server reported as not revertible. */
   const [staying, setStaying] = useState<Step[]>([]);
-  const [end, setEnd] = useState<NoWayBack | null>(null);
+  const [end, setEnd] = useState<NotRevertibleError | null>(null);
   const isKnown = Boolean(made.changes?.length);
   const told = ({ changes }: Undone): string => {
     const count = changes.filter(one => one.action === 'keep').length;
@@ -104,13 +104,13 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
     const grayRelease = grayReleaseIn(changes) && t('The gray release is running again. Its clients stay on the gray version until you stop it.');
     return [t('Reverted.'), grayRelease, ...left].filter(Boolean).join(' ');
   };
-  const send = async (route: Route): Promise<Undone> => {
+  const send = async (route: ReleaseOptions): Promise<Undone> => {
     try {
       const undone = await undo(made, route);
       setStaying(undone.changes.filter(stays));
       return undone;
     } catch (error) {
-      if (error instanceof NoWayBack) setEnd(error);
+      if (error instanceof NotRevertibleError) setEnd(error);
       throw error;
     }
   };
@@ -135,7 +135,7 @@ export function Undoing({ made, asks = false, onUndone, onClose }: { made: Made;
 }
 
 /** Nothing can be reverted: shows the current version, and links to the history for a rollback. */
-function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change[]; onClose: () => void }) {
+function DeadEnd({ end, made, onClose }: { end: NotRevertibleError; made: readonly Change[]; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const isConfig = (one: Target & { isResource?: boolean }): boolean => !one.isResource && !AI_GROUPS[one.groupName];
@@ -152,7 +152,7 @@ function DeadEnd({ end, made, onClose }: { end: NoWayBack; made: readonly Change
         </p>
         {configs.length > 0 && <p className="second">{t('Nothing was changed. You can roll back to an earlier version in the history.')}</p>}
         {configs.slice(0, LISTED_MAX).map((one, at) => (
-          <Overtaken key={at} name={nameOf(one)} grayName={one.grayName} released={made.find(other => isSameText(one, other))} isShown={at < SHOWN_MAX} onLeave={close} />
+          <SupersededChange key={at} name={nameOf(one)} grayName={one.grayName} released={made.find(other => isSameText(one, other))} isShown={at < SHOWN_MAX} onLeave={close} />
         ))}
         {configs.length > LISTED_MAX && <p>{t('and {{count}} more', { count: configs.length - LISTED_MAX })}</p>}
         <Listed changes={end.changes.filter(one => !isConfig(one))} all={end.changes} />
@@ -213,7 +213,7 @@ function Listed({ changes, all }: { changes: Step[]; all: Step[] }) {
   );
 }
 
-export function UndoButton({ made, asks, onUndone }: { made: Made; asks?: boolean; onUndone?: () => unknown }) {
+export function UndoButton({ made, asks, onUndone }: { made: CompletedRelease; asks?: boolean; onUndone?: () => unknown }) {
   const { t } = useTranslation();
   const [undoes, setUndoes] = useState(false);
   return (

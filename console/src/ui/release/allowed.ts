@@ -1,32 +1,32 @@
 // Determines the allowed release modes with dry runs.
 
-import { Refusal } from '../../api';
+import { ApiError } from '../../api';
 import type { ConfigRights } from '../../lib/published';
-import { type Route, needsApproval } from '../../lib/release';
+import { type ReleaseOptions, needsApproval } from '../../lib/release';
 
-export interface Outlook<Answer> {
+export interface ReleaseCheck<Answer> {
   /** Dry runs do not report the required count, so `approvals` is 1 if any are needed. */
   rights: ConfigRights;
   /** The dry run result for the default mode: publish, or else propose. */
   dry?: Answer;
   /** Why the server would reject that mode. */
-  obstacle?: Refusal;
+  obstacle?: ApiError;
 }
 
 /** Any reason will do for a dry run. */
-const DRY: Route = { reason: '', dryRun: true };
+const DRY: ReleaseOptions = { reason: '', dryRun: true };
 
 /** Whether the error is permanent. An unreachable node may recover. */
-const isFinal = (error: unknown): error is Refusal => error instanceof Refusal && error.status >= 200 && error.status < 500;
+const isFinal = (error: unknown): error is ApiError => error instanceof ApiError && error.status >= 200 && error.status < 500;
 
-export async function lookAhead<Answer>(send: (route: Route) => Promise<Answer>, canWrite: boolean): Promise<Outlook<Answer>> {
-  const tryOut = (route: Partial<Route>): Promise<{ dry?: Answer; error?: unknown }> =>
+export async function checkRelease<Answer>(send: (route: ReleaseOptions) => Promise<Answer>, canWrite: boolean): Promise<ReleaseCheck<Answer>> {
+  const tryOut = (route: Partial<ReleaseOptions>): Promise<{ dry?: Answer; error?: unknown }> =>
     send({ ...DRY, ...route }).then(
       dry => ({ dry }),
       (error: unknown) => ({ error }),
     );
   const now = canWrite ? await tryOut({}) : {};
-  const write = canWrite && !(now.error instanceof Refusal && now.error.isForbidden);
+  const write = canWrite && !(now.error instanceof ApiError && now.error.isForbidden);
   const isRuled = needsApproval(now.error);
   const [usual, emergency] = await Promise.all([write && !isRuled ? now : tryOut({ propose: true }), isRuled && tryOut({ emergencyReason: 'dry run' })]);
   // Other failures are reported by the real request, which can be repeated.

@@ -24,7 +24,7 @@ interface Props {
   onLeave: () => void;
 }
 
-export function Overtaken({ name, grayName, released, isShown, onLeave }: Props) {
+export function SupersededChange({ name, grayName, released, isShown, onLeave }: Props) {
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => newest(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
   const [before, after] = [released?.after?.content ?? '', query.data?.content ?? ''];

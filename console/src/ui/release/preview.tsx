@@ -4,10 +4,10 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { type SyntaxIssue, check, syntaxOf } from '../../lib/checker';
-import { plain } from '../../lib/ends';
-import { sentence, tidy } from '../../lib/format';
+import { normalizeLineEndings } from '../../lib/ends';
+import { sentence, formatMessage } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
 import { useIsRefused } from '../../lib/namespaces';
 import { part } from '../../lib/part';
@@ -32,14 +32,14 @@ export async function syntaxIssuesOf(changes: readonly Change[]): Promise<(Synta
   const found: (SyntaxIssue | null)[] = [];
   for (const one of changes) {
     const syntax = syntaxOf(typeOf(one), one.dataId, Boolean(one.after?.attributes['encryptedDataKey']));
-    found.push(one.after && (await check(syntax, plain(one.after.content))));
+    found.push(one.after && (await check(syntax, normalizeLineEndings(one.after.content))));
   }
   return found;
 }
 
 export function SyntaxIssueText({ issue }: { issue: SyntaxIssue }) {
   const { t } = useTranslation();
-  const message = sentence(inOwnWords(issue.message));
+  const message = sentence(localizeMessage(issue.message));
   return issue.line ? t('Line {{line}}: {{message}}', { line: issue.line, message }) : message;
 }
 
@@ -63,7 +63,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
     <dl className="changed-attributes">
       {changed.map(({ name, live, proposed }) => (
         <div key={name}>
-          <dt>{names[name] ?? tidy(name)}</dt>
+          <dt>{names[name] ?? formatMessage(name)}</dt>
           <dd>
             {live !== proposed && live !== '' && (
               <>
@@ -79,7 +79,7 @@ export function Attributes({ changed: all }: { changed: readonly AttributeChange
 }
 
 /** Clients that a new stable version does not reach. `ending`: gray releases that the same release stops. */
-export function Apart({ name, ending = [] }: { name: ConfigName; ending?: (string | undefined)[] }) {
+export function UnaffectedClients({ name, ending = [] }: { name: ConfigName; ending?: (string | undefined)[] }) {
   const { t } = useTranslation();
   const who = useGrayScope();
   const { data = [] } = useQuery({ queryKey: ['variants', nameOf(name)], queryFn: () => grayVersionsOf(nameOf(name)), gcTime: 0 });
@@ -150,7 +150,7 @@ function One({ change, all, issue, isShown }: { change: Change; all: readonly Ch
           <SyntaxIssueText issue={issue} /> {isRefused ? t('{{place}} rejects configs with syntax errors. Fix the error first.', { place }) : t('Applications may fail to parse it.')}
         </p>
       )}
-      {shows && after && !gray && <Apart name={change} ending={siblings.map(one => one.grayName)} />}
+      {shows && after && !gray && <UnaffectedClients name={change} ending={siblings.map(one => one.grayName)} />}
       {isSame ? (
         <p className="second">{t('The content is unchanged.')}</p>
       ) : !shows ? (

@@ -3,7 +3,7 @@
 import i18next from 'i18next';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { ahead } from '../../lib/format';
+import { formatSchedule } from '../../lib/format';
 import { msOf, partsOf, timeOf } from '../../lib/moments';
 import { Field } from '../parts';
 
@@ -33,7 +33,7 @@ export function TimeField({ when, onChange }: { when: When; onChange: (when: Whe
   const today = partsOf(openedMs).day;
   const { timeZone } = new Intl.DateTimeFormat().resolvedOptions();
   const atMs = read(when);
-  const help = atMs && atMs <= openedMs ? t('This time is in the past. Choose a later one.') : atMs ? t('Scheduled for {{time}}.', { time: ahead(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty for no schedule.', { zone: timeZone });
+  const help = atMs && atMs <= openedMs ? t('This time is in the past. Choose a later one.') : atMs ? t('Scheduled for {{time}}.', { time: formatSchedule(atMs, i18n.language) }) : t('In your time zone, {{zone}}. Leave empty for no schedule.', { zone: timeZone });
   return (
     <Field name={t('Publish at')} help={help}>
       <span className="row release-time">
