@@ -300,7 +300,7 @@ export interface Lost {
   atMs: number;
   /** Clients that still subscribe to it. */
   subscribers: number;
-  /** Identifies the last instance. */
+  /** The address of the last instance. */
   lastAddress?: string | null;
   /** Configs that the last instance listened to, filtered by the user's permissions. */
   configs?: ConfigName[];

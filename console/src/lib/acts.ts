@@ -153,7 +153,7 @@ export interface Target {
   name: string;
   /** The rest of the text. */
   more: string;
-  /** A label for the remainder, unless that is a server message. */
+  /** Translatable notes that replace the raw remainder. */
   notes?: Note[];
   /** The name is the id of a namespace, or a text to translate. */
   isNamespace?: true;

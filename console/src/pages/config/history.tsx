@@ -168,7 +168,7 @@ function Compared({ name, published, older, newer, isAlone, isOnly, isOfMistake,
           <span className="row">
             {versions.map(row => (
               <button key={row.id} type="button" className={isProposed(row) ? 'button main' : 'button'} onClick={() => onBack(row)}>
-                {/* A content hash distinguishes versions from the same second. */}
+                {/* The diff sign distinguishes two versions from the same second. */}
                 {versions.length > 1 && (row === before.data ? <i className="gone" aria-hidden="true">−</i> : <i className="came" aria-hidden="true">+</i>)}
                 {actionOf(row)}
               </button>

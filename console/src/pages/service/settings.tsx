@@ -26,7 +26,7 @@ interface Described {
   clusterMap: Record<string, ClusterSet>;
 }
 
-/** Parses metadata from `name=value` lines. */
+/** Formats metadata as `name=value` lines. */
 const lines = (metadata: Record<string, string>): string =>
   Object.entries(metadata)
     .map(([name, value]) => `${name}=${value}`)

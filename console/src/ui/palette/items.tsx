@@ -44,7 +44,7 @@ interface Wanted {
   verb: Verb;
   text: string;
   finds: SearchResults;
-  /** Refers to the page behind the palette. */
+  /** The path of the page behind the palette. */
   here: string;
 }
 
