@@ -29,12 +29,14 @@ test('rights are given, looked at, and obeyed', async () => {
   await dialog.getByLabel(/^Role/).fill('readers');
   await dialog.getByLabel(/^User/).fill('ann');
   await confirm(page, 'Assign');
-  await page.getByText('readers').waitFor();
+  await page.getByText('Assigned role readers to ann.').waitFor();
+  await page.getByRole('rowheader', { name: 'readers' }).waitFor();
   await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
   assert.equal(await dialog.getByLabel('Namespace').inputValue(), '', 'no namespace is preselected');
   await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('g');
   await confirm(page, 'Add permission');
+  await page.getByText('Added the permission to role readers.').waitFor();
   await page.getByText('*:g:*').waitFor();
   assert.deepEqual(await listed('permission', 'role', 'resource', 'action'), ['readers *:g:* r']);
   await go(page, 'access/effective?user=ann&kind=config&namespaceId=public&group=g&name=both.yaml');

@@ -191,7 +191,7 @@ test('a release of an MCP server is one row, and the palette finds it instead of
   assert.equal(await page.locator('tbody tr').count(), 2);
   await page.keyboard.press('Control+k');
   await page.getByRole('dialog').getByRole('combobox').fill('mcp-server');
-  await page.getByRole('option', { name: 'Configs named “mcp-server”' }).waitFor();
+  await page.getByRole('option', { name: 'Configs with “mcp-server” in the Data ID' }).waitFor();
   await page.locator('.hits[aria-busy=false]').waitFor();
   assert.equal(await page.getByRole('group', { name: 'Configs', exact: true }).count(), 0);
   await page.getByRole('dialog').getByRole('combobox').fill('weath');

@@ -132,7 +132,7 @@ test('who may only read configs gets no actions, and no lists of services', asyn
   await page.keyboard.type('closed');
   await option(page, /^closed\.yaml/).first().waitFor();
   assert.equal(await option(page, /Roll back/).count(), 0);
-  await option(page, /^Configs named/).waitFor();
+  await option(page, /^Configs with .* in the Data ID/).waitFor();
   assert.equal(await option(page, /^(Services named|Machines with)/).count(), 0);
   assert.deepEqual(wrong, []);
 });
