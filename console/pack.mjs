@@ -50,8 +50,9 @@ function loadKib(modules) {
 
 const firstPage = ['index.html', 'src/pages/overview.tsx'];
 const firstLoad = loadKib(firstPage);
-console.log(`first load: ${firstLoad.toFixed(1)} KiB, in Chinese ${loadKib([...firstPage, 'src/i18n/zh.ts']).toFixed(1)} KiB`);
-if (firstLoad >= FIRST_LOAD_MAX_KIB) {
+const inChinese = loadKib([...firstPage, 'src/i18n/zh.first.ts']);
+console.log(`first load: ${firstLoad.toFixed(1)} KiB, in Chinese ${inChinese.toFixed(1)} KiB`);
+if (Math.max(firstLoad, inChinese) >= FIRST_LOAD_MAX_KIB) {
   console.error(`the first load must be below ${FIRST_LOAD_MAX_KIB} KiB: load more code on demand with part() from src/lib/part.ts`);
   process.exit(1);
 }

@@ -1,13 +1,14 @@
 import tailwindcss from '@tailwindcss/vite';
 import react from '@vitejs/plugin-react';
 import { defineConfig } from 'vitest/config';
+import { firstPageTranslations } from './translations.ts';
 
 // `npm run dev` passes what the console asks for on to a server on its usual port.
 const server = process.env['RNACOS_ADDRESS'] ?? 'http://127.0.0.1:8848';
 
 export default defineConfig({
   base: './',
-  plugins: [react(), tailwindcss()],
+  plugins: [react(), tailwindcss(), firstPageTranslations()],
   build: { target: 'es2022', manifest: true, assetsInlineLimit: 0, chunkSizeWarningLimit: 700, modulePreload: { polyfill: false } },
   server: { host: '127.0.0.1', proxy: { '/v3': server } },
   test: { include: ['src/**/*.test.ts'] },

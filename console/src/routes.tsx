@@ -6,7 +6,7 @@ import { OLD_PATHS, movedTo } from './lib/moved';
 import { type Part, part } from './lib/part';
 
 const PAGES: Record<string, Part> = {
-  '': part(() => import('./pages/overview'), 'Overview'),
+  '': part(() => import('./pages/overview'), 'Overview', { isFirstPage: true }),
   'configs': part(() => import('./pages/configs'), 'Configs'),
   'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
   'configs/stages': part(() => import('./pages/stages'), 'Stages'),

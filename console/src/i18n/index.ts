@@ -34,11 +34,18 @@ void i18next.use(initReactI18next).use(joining).init({
   showSupportNotice: false,
 } as Parameters<typeof i18next.init>[0]);
 
+const allChinese = () => import('./zh');
+
+/** Loads the translations that the first page does not need. */
+export async function loadRemainingTranslations(): Promise<void> {
+  if (i18next.language === 'zh-CN') i18next.addResourceBundle('zh-CN', 'translation', (await allChinese()).zh);
+}
+
 /** Chinese is loaded on demand. If that fails, the current language stays. */
-async function applyLanguage(): Promise<void> {
+async function applyLanguage(loadChinese: typeof allChinese): Promise<void> {
   const language = wanted();
   if (language === 'zh-CN') {
-    const loaded = await import('./zh').catch(() => null);
+    const loaded = await loadChinese().catch(() => null);
     if (!loaded || wanted() !== language) return;
     i18next.addResourceBundle(language, 'translation', loaded.zh);
   }
@@ -52,10 +59,10 @@ const loadServerMessages = (): Promise<void> => (wanted() === 'zh-CN' ? loadChin
 /** Resolves when the first page can be rendered. It does not wait for the translations of server messages. */
 export function initLanguage(): Promise<void> {
   void loadServerMessages();
-  return applyLanguage();
+  return applyLanguage(() => import('./zh.first'));
 }
 
 export function setLanguage(language: Language): void {
   localStorage.setItem('language', language);
-  void loadServerMessages().then(applyLanguage);
+  void loadServerMessages().then(() => applyLanguage(allChinese));
 }

@@ -1,20 +1,14 @@
 import { readFileSync, readdirSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { en } from './en';
+import { keysIn } from './keys';
 import { zh } from './zh';
 
 const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
-  .filter(name => /\.tsx?$/.test(name) && !name.includes('.test.') && !/^i18n.(zh|en)/.test(name))
+  .filter(name => /\.tsx?$/.test(name) && !name.includes('.test.') && !/^i18n.(zh|en|keys)/.test(name))
   .map(name => readFileSync(`src/${name}`, 'utf8'));
 
-/** Every text in the source that is shown: `t('...')`, or marked with `say('...')` where it is shown later. */
-const texts = new Set(
-  sources.flatMap(source =>
-    [...source.matchAll(/\b(?:t|say)\(\s*(?:'((?:[^'\\]|\\.)*)'|"([^"]*)")/g)].map(found =>
-      (found[1] ?? found[2] ?? '').replaceAll("\\'", "'"),
-    ),
-  ),
-);
+const texts = new Set(sources.flatMap(keysIn));
 
 test('every text has a translation, and every translation a text', () => {
   const known = new Set(Object.keys(zh));

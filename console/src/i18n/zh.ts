@@ -1,15 +1,15 @@
-import { access } from './zh/access';
-import { activity } from './zh/activity';
-import { ai } from './zh/ai';
-import { changes } from './zh/changes';
-import { cluster } from './zh/cluster';
-import { company } from './zh/company';
-import { configs } from './zh/configs';
-import { migration } from './zh/migration';
-import { namespaces } from './zh/namespaces';
-import { pages } from './zh/pages';
-import { services } from './zh/services';
-import { shared } from './zh/shared';
+import { access } from './zh/access.ts';
+import { activity } from './zh/activity.ts';
+import { ai } from './zh/ai.ts';
+import { changes } from './zh/changes.ts';
+import { cluster } from './zh/cluster.ts';
+import { company } from './zh/company.ts';
+import { configs } from './zh/configs.ts';
+import { migration } from './zh/migration.ts';
+import { namespaces } from './zh/namespaces.ts';
+import { pages } from './zh/pages.ts';
+import { services } from './zh/services.ts';
+import { shared } from './zh/shared.ts';
 
 /** Chinese, by the English text. */
 export const zh: Record<string, string> = {

@@ -2,6 +2,7 @@
 // upgraded has others.
 
 import { type ComponentType, createElement, lazy, useState } from 'react';
+import { loadRemainingTranslations } from '../i18n';
 
 /** Retry interval, ms. */
 const AGAIN_MS = 1_000;
@@ -31,12 +32,13 @@ export type Part<Props = object> = ComponentType<Props> & { preload: () => Promi
 
 /**
  * A component by the name under which its file exports it. Once React has shown the fallback of a `Suspense`, it keeps
- * it for 300 ms. A part that was preloaded needs none.
+ * it for 300 ms. A part that was preloaded needs none. Every part but the first page also waits for its translations.
  */
-export function part<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name): Part<PropsOf<Module[Name]>> {
+export function part<Module, Name extends keyof Module>(ask: () => Promise<Module>, name: Name, { isFirstPage = false } = {}): Part<PropsOf<Module[Name]>> {
   type Props = PropsOf<Module[Name]>;
   let loaded: ComponentType<Props> | undefined;
-  const preload = async (): Promise<ComponentType<Props>> => (loaded ??= (await load(ask))[name] as ComponentType<Props>);
+  const translated = async (): Promise<Module> => (await Promise.all([ask(), isFirstPage || loadRemainingTranslations()]))[0];
+  const preload = async (): Promise<ComponentType<Props>> => (loaded ??= (await load(translated))[name] as ComponentType<Props>);
   const awaited = lazy(async () => ({ default: await preload() }));
   function Shown(props: Props) {
     // Chosen once: another type would lose the state of the component.

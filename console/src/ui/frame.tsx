@@ -3,7 +3,7 @@
 import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
-import { setLanguage } from '../i18n';
+import { loadRemainingTranslations, setLanguage } from '../i18n';
 import { part } from '../lib/part';
 import { noteOpened } from '../lib/recent';
 import { choose, useTheme } from '../lib/theme';
@@ -21,7 +21,7 @@ import { Warning } from './warnings';
 
 const loadPalette = () => import('./palette');
 const Palette = part(loadPalette, 'Palette');
-/** Delay before the command palette is prefetched, ms. */
+/** Delay before the command palette and its translations are prefetched, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
 /** Menu entries in the bottom bar of a phone. */
@@ -58,7 +58,7 @@ export function Frame({ children }: { children: ReactNode }) {
     return () => removeEventListener('keydown', onKey);
   });
   useEffect(() => {
-    const later = setTimeout(() => void loadPalette().catch(() => {}), PALETTE_AFTER_MS);
+    const later = setTimeout(() => void Promise.all([loadPalette(), loadRemainingTranslations()]).catch(() => {}), PALETTE_AFTER_MS);
     return () => clearTimeout(later);
   }, []);
   useEffect(() => noteOpened(session.user, pathname), [session.user, pathname]);

@@ -38,3 +38,17 @@ test('language, theme and density stay in this browser', async () => {
   await page.getByRole('heading', { name: 'Settings' }).waitFor();
   assert.deepEqual(wrong, []);
 });
+
+test('the overview is in Chinese before the remaining translations load', async () => {
+  const { page, wrong } = await visit(at, '');
+  let release;
+  const released = new Promise(resolve => (release = resolve));
+  await page.route('**/assets/zh-*.js', route => released.then(() => route.fallback()));
+  await page.evaluate(() => localStorage.setItem('language', 'zh-CN'));
+  await page.reload();
+  await page.locator('main h1', { hasText: /[一-鿿]/ }).waitFor();
+  await page.getByRole('link', { name: '变更申请', exact: true }).click();
+  release();
+  await page.getByText('没有等待你处理的变更申请').waitFor();
+  assert.deepEqual(wrong, []);
+});
