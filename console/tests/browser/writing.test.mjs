@@ -305,7 +305,9 @@ test('a release takes only the keyboard, and a second tab resolves its conflict 
   await page.getByText('Published to public.').waitFor();
   assert.equal(await at.server.read('keys.yaml'), 'size: 10');
 
-  await goOn(tab);
+  await tab.keyboard.press('Control+Enter');
+  await tab.getByText('Your draft is based on an outdated version.').waitFor();
+  await tab.keyboard.press('Control+Enter');
   await tab.getByText('You both changed the same lines.').waitFor();
   await tab.getByRole('button', { name: 'Use my changes' }).click();
   await published(tab);

@@ -143,7 +143,7 @@ function Draft({ name, published, gray, addition }: DraftProps) {
   const place = useNamespaceName()(name.namespaceId);
   /** The change must be submitted as a proposal. */
   const needsOthers = !published.canWrite || published.rights.approvals > 0;
-  const publishing = usePublishing({ name, source, gray, writing, onReview: setReview });
+  const publishing = usePublishing({ name, source, gray, writing, isReviewing: review, onReview: setReview });
   const { theirs, newer, isMarked, dialog } = publishing;
   const checked = useChecked(publishing.syntax, text);
   const formatting = useFormat(fields.type, writing);

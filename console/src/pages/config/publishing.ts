@@ -38,10 +38,11 @@ interface Work {
   source: Config | GrayVersion | null;
   gray?: GrayVersion;
   writing: DraftState;
+  isReviewing: boolean;
   onReview: (shows: boolean) => void;
 }
 
-export function usePublishing({ name, source, gray, writing, onReview }: Work) {
+export function usePublishing({ name, source, gray, writing, isReviewing, onReview }: Work) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
@@ -68,6 +69,17 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   useEffect(() => {
     if (newer && isUntouched) takeNewer(newer);
   }, [newer, isUntouched]);
+
+  const readPublished = useEffectEvent(published);
+  const warnIfOutdated = useEffectEvent((now: Config | GrayVersion | null) => {
+    if (!isReviewing || state.busy || !now || now.md5 === base.md5) return;
+    setState({ ...state, sent: null });
+    void refresh();
+  });
+  // The diff compares with the draft's base, which may be outdated. If this check fails, publishing still detects the conflict.
+  useEffect(() => {
+    if (isReviewing) readPublished().then(now => warnIfOutdated(now), () => {});
+  }, [isReviewing]);
 
   /** Merges both changes for review. */
   const mergeDraft = (text: string, now: Config | GrayVersion | null): void => {
