@@ -10,7 +10,7 @@ export const en: Record<string, string> = Object.fromEntries(
     'All {{count}} nodes are reachable.': 'The node is reachable.',
     'Clients of nodes {{nodes}} are not listed because the nodes did not respond.': 'Clients of node {{nodes}} are not listed because it did not respond.',
     'Take {{count}} instances offline?': 'Take 1 instance offline?',
-    'These instances receive no traffic.': 'This instance receives no traffic.',
+    'These instances currently receive no traffic.': 'This instance currently receives no traffic.',
     'The cluster tolerates {{count}} more node failures.': 'The cluster tolerates 1 more node failure.',
     '{{count}} problems need attention': '1 problem needs attention',
     '{{count}} configs': '1 config',

@@ -7,9 +7,9 @@ import { EntryPage } from './ai/entry';
 import { List } from './ai/list';
 
 const ROUTES = [
-  { index: true, element: <List kind="mcpServer" /> },
+  { index: true, element: <List key="mcpServer" kind="mcpServer" /> },
   ...AI_KINDS.flatMap(kind => [
-    { path: AI_PARTS[kind], element: <List kind={kind} /> },
+    { path: AI_PARTS[kind], element: <List key={kind} kind={kind} /> },
     { path: `${AI_PARTS[kind]}/:namespaceId/:name/:tab?`, element: <EntryPage kind={kind} /> },
   ]),
   { path: '*', element: <Navigate to="/ai" replace /> },

@@ -44,7 +44,11 @@ export function Proposals() {
           !found.some(isShown) && (
             <Empty
               title={shown === '' ? t('Nothing needs your attention') : shown === 'open' ? t('No open proposals') : t('No proposals yet')}
-              about={t('To request a review, edit a config and select “Propose or schedule…”.')}
+              about={
+                found.some(one => one.phase === 'open')
+                  ? t('Open proposals, including your own, are listed under “Open”.')
+                  : t('To request a review, edit a config and select “Propose or schedule…”.')
+              }
             >
               {found.length > 0 && (
                 <button type="button" className="button" onClick={() => setFilters({ show: 'all' })}>

@@ -219,7 +219,7 @@ function Instances({ service, all }: { service: ServiceName; all: Instance[] }) 
           </p>
           <TimeOut />
           {isIdle ? (
-            <p>{t('These instances receive no traffic.', { count: taking.length })}</p>
+            <p>{t('These instances currently receive no traffic.', { count: taking.length })}</p>
           ) : (
             <>
               <p>

@@ -51,7 +51,7 @@ test('callers, the service, and what it calls stand side by side', async () => {
   await page.setViewportSize({ width: 1280, height: 800 });
   await go(page, 'service/public/DEFAULT_GROUP/payment');
   await page.getByRole('button', { name: 'Take offline…' }).click();
-  await page.getByRole('dialog').getByText('This instance receives no traffic.').waitFor();
+  await page.getByRole('dialog').getByText('This instance currently receives no traffic.').waitFor();
   assert.doesNotMatch(await page.getByRole('dialog').innerText(), /Called by|will receive/);
   await at.server.register('payment', '10.9.0.2');
   await page.reload();

@@ -161,6 +161,7 @@ export const changes: Record<string, string> = {
   'This release is no longer in the history.': '历史中已没有这次发布。',
   'Show AI registry configs': '显示 AI 注册中心的配置',
   'Deleted {{name}} in {{place}}.': '已删除 {{place}} 中的 {{name}}。',
+  'Open proposals, including your own, are listed under “Open”.': '未结束的变更申请（包括你提交的）列在“进行中”中。',
   'No open proposals': '没有进行中的变更申请',
   'Show all proposals': '查看全部变更申请',
   '{{user}} published a new stable version after this gray release started.': '灰度开始后，{{user}} 发布了新的正式版本。',

@@ -169,5 +169,5 @@ export const services: Record<string, string> = {
   'Possible cause: the last instance of {{name}} listened to this config.': '可能的原因：{{name}} 的最后一个实例监听了此配置。',
   'Possible cause: {{name}} listens to this config.': '可能的原因：{{name}} 正在监听此配置。',
   'Possible cause: a process on the same host as {{name}} listens to this config.': '可能的原因：与 {{name}} 同一主机上的进程正在监听此配置。',
-  'These instances receive no traffic.': '所选实例当前不承接流量。',
+  'These instances currently receive no traffic.': '所选实例当前不承接流量。',
 };

@@ -5,11 +5,12 @@ import { useDeferredValue, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
-import { addressesOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
+import { addressesOf, listenersOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/release';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
+import { UnreachableNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
 
@@ -55,13 +56,17 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
     retry: false,
     queryFn: () => reach(name, kind, asked),
   });
+  const silent = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) }).data?.silent ?? [];
   if (asked === '' || !query.data) return null;
   const { listening, reached, addresses } = query.data;
   return (
-    <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-      {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
-      {reached > 5 && ' …'}
-    </p>
+    <>
+      <p role="status" className={reached === 0 ? 'warn' : 'second'}>
+        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
+        {reached > 5 && ' …'}
+      </p>
+      <UnreachableNodes ids={silent} />
+    </>
   );
 }
 
