@@ -169,7 +169,7 @@ function Registry({ choices, choose, about, said }: Fields) {
   const { t } = useTranslation();
   if (choices.from === 'file') {
     return (
-      <Field name={t('Transfer file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
+      <Field name={t('r-nacos export file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
         {/* With a key: a file field keeps no value from another field. */}
         <input key="file" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
       </Field>

@@ -106,7 +106,7 @@ export function Frame({ children }: { children: ReactNode }) {
           <nav className="side" aria-label={t('Main')}>
             <p className="brand">
               <Link to="/">rnacos</Link>
-              <span title={t('Cluster {{name}}', { name: session.cluster })}>{clusterOf(session)}</span>
+              <span title={t('Cluster {{name}}', { name: session.cluster })}>{session.clusterName || t('Cluster {{name}}', { name: session.cluster })}</span>
             </p>
             <button type="button" className="find" onClick={() => setOpen('search')}>
               <Icon name="search" />

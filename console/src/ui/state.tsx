@@ -11,7 +11,7 @@ export function State({ one }: { one: Instance }) {
   const isChecked = one.ephemeral || !!one.check;
   return (
     <span className={isFailing ? 'bad' : 'second'}>
-      {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('Not checked')}
+      {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('No health check')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
       {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}</span>}

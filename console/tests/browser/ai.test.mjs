@@ -165,7 +165,7 @@ releasing('versions of a prompt are opened, compared, labelled, taken offline an
   await sees(page.getByRole('dialog'), '1.9.0 becomes the default version.');
   await release(page, 'Take 1.10.0 offline');
   await becomes('tone', '1.9.0', 'The second tone');
-  await button(page, 'Edit labels…').click();
+  await button(page, 'Edit version labels…').click();
   await page.getByLabel('New label', { exact: true }).fill('stable');
   await page.getByLabel('Version of the new label').selectOption('1.0.0');
   await shoot(page, 'ai-labels');
@@ -173,7 +173,7 @@ releasing('versions of a prompt are opened, compared, labelled, taken offline an
   assert.equal((await prompt('tone', { label: 'stable' })).version, '1.0.0');
   await page.getByRole('radio', { name: 'Version 1.0.0' }).click();
   await button(page, 'Delete version 1.0.0…').click();
-  await button(page.getByRole('dialog'), 'Edit labels…').click();
+  await button(page.getByRole('dialog'), 'Edit version labels…').click();
   await page.getByLabel('Version of stable').selectOption({ label: 'Remove label' });
   await release(page, 'Save labels');
   await button(page, 'Delete version 1.0.0…').click();
@@ -356,7 +356,7 @@ test('the draft of an MCP server is published, labelled, and taken offline at a 
   await page.getByRole('link', { name: 'Show versions' }).click();
   await button(page, 'Publish 1.0.0…').click();
   await release(page, 'Publish 1.0.0');
-  await button(page, 'Edit labels…').click();
+  await button(page, 'Edit version labels…').click();
   await page.getByLabel('New label', { exact: true }).fill('stable');
   await release(page, 'Save labels');
   await page.getByRole('row', { name: /1\.0\.0.*latest.*stable/ }).waitFor();

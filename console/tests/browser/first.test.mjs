@@ -34,10 +34,10 @@ test('a service with failing instances is no good news, and what was taken out i
 test('an instance that nobody checks is not called healthy', async () => {
   await at.server.register('unchecked', '10.3.1.1');
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/unchecked');
-  await page.getByText('Not checked').waitFor();
+  await page.getByText('No health check').waitFor();
   assert.equal(await page.getByText('Healthy').count(), 0);
   await page.getByRole('link', { name: 'Settings' }).last().click();
-  await page.getByText('Not checked: TCP checks are off on this server').waitFor();
+  await page.getByText('No health check: TCP checks are off on this server').waitFor();
   await shoot(page, 'first-unchecked');
   assert.deepEqual(wrong, []);
 });

@@ -100,7 +100,7 @@ export const migration: Record<string, string> = {
   'this cluster wins': '以本集群为准',
   'This cluster is a read-only replica': '本集群拥有只读副本',
   'To migrate applications one at a time, use': '要逐个迁移应用，请使用',
-  'Transfer file': '数据文件',
+  'r-nacos export file': 'r-nacos 导出文件',
   'Source username': '源端用户名',
   'If an item exists with different content': '已存在且不同的内容',
   'To be created': '将会创建',

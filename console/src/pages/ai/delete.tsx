@@ -42,7 +42,7 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
     return Promise.resolve(STAY);
   };
   return (
-    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit labels…')} onClose={onClose} onDo={goOn}>
+    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit version labels…')} onClose={onClose} onDo={goOn}>
       <p>{t('These labels point to it: {{labels}}', { labels })}</p>
       <p className="second">{t('Move or remove them before you delete the version.')}</p>
     </FormDialog>

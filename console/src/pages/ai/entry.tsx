@@ -65,7 +65,7 @@ function Readable({ name, tab, path }: { name: AiName; tab: string; path: React.
         {entry && canWrite && (
           <div className="row">
             {kind === 'skill' && button('upload', t('Upload a new version…'), 'button main')}
-            {kind !== 'agent' && button('labels', t('Edit labels…'))}
+            {kind !== 'agent' && button('labels', t('Edit version labels…'))}
             {(kind === 'mcpServer' || kind === 'skill') && !entry.isOff && button('off', t('Disable…'))}
             {button('delete', t('Delete…'), 'button danger')}
           </div>

@@ -95,7 +95,7 @@ function VersionChoice({ name, grayVersions, chosen, onChoose }: { name: ConfigN
         })}
       </fieldset>
       <Link className="button" to={`${configPath(name)}/readers`}>
-        {t('Open gray release')}
+        {t('View gray release')}
       </Link>
     </span>
   );

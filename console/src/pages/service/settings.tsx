@@ -71,10 +71,10 @@ function useCheckText(): (kind: string, ephemeral: boolean) => string {
   const { t } = useTranslation();
   const { healthChecks = 'all' } = useSession();
   return (kind, ephemeral) => {
-    if (ephemeral) return t('Not checked: health is based on heartbeats or connections');
-    if (kind !== 'TCP' && kind !== 'HTTP') return t('Not checked');
+    if (ephemeral) return t('No health check: health is based on heartbeats or connections');
+    if (kind !== 'TCP' && kind !== 'HTTP') return t('No health check');
     const isOff = healthChecks === 'off' || (kind === 'HTTP' && healthChecks === 'tcp');
-    return isOff ? t('Not checked: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
+    return isOff ? t('No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
   };
 }
 
