@@ -36,7 +36,7 @@ mod body;
 mod config_metrics;
 pub mod connection;
 pub mod dispatch;
-mod evacuation;
+mod lag_redirect;
 mod frame;
 mod gateway;
 mod guard;

@@ -7,7 +7,7 @@
 //!
 //! Building blocks: [`node`] (one server process), [`cluster`] (several), [`api`] (a client that classifies requests as
 //! succeeded, failed or unknown), [`ledger`] (records and verifies acknowledged writes), [`load`] (background CPU
-//! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`image`] (an in-memory data
+//! load), [`disk`] (simulated power failures), [`strace`] (the system calls of a server), [`data_dir_image`] (an in-memory data
 //! directory). Each scenario is a module that uses them.
 
 pub mod api;
@@ -20,29 +20,29 @@ pub mod disk_probe;
 pub mod errors;
 pub mod first_starts;
 pub mod hostile;
-pub mod image;
+pub mod data_dir_image;
 pub mod kill_all;
 pub mod leader_kill;
 pub mod ledger;
 pub mod load;
-pub mod logins;
+pub mod auth_rollout;
 pub mod naming;
 pub mod node;
 pub mod old_version_crash;
 pub mod pause_leader;
 pub mod power_cut;
-pub mod quiet_year;
-pub mod restored_copy;
+pub mod year_simulation;
+pub mod restored_data_dir;
 pub mod scale;
 pub mod scheduled_release;
 pub mod sdk;
-pub mod seeded_bugs;
+pub mod injected_bugs;
 pub mod small_volume;
 pub mod stale_data_dirs;
 pub mod state_consistency;
 pub mod strace;
 pub mod subscribers;
-pub mod syncs;
+pub mod fsync_trace;
 pub mod three_node_example;
 pub mod upgrade;
 pub mod verdict;

@@ -13,9 +13,9 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins, naming,
-    old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
-    seeded_bugs, small_volume, stale_data_dirs, syncs, three_node_example, upgrade,
+    chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, auth_rollout, naming,
+    old_version_crash, pause_leader, power_cut, year_simulation, restored_data_dir, scale, scheduled_release,
+    injected_bugs, small_volume, stale_data_dirs, fsync_trace, three_node_example, upgrade,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -139,7 +139,7 @@ enum Scenario {
     Folder(data_dir::DataDirTestPlan),
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
-    QuietYear(quiet_year::YearSimulationPlan),
+    QuietYear(year_simulation::YearSimulationPlan),
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
     /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
@@ -305,7 +305,7 @@ struct HostileArguments {
 #[derive(Debug, Args)]
 struct InjectedBugsArguments {
     /// Test only these injected bugs.
-    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded_bugs::BUGS.map(|bug| bug.name)))]
+    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(injected_bugs::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
     /// First seed [default: random].
     #[arg(long)]
@@ -435,10 +435,10 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
             let from = resolve_older_binary(&from)?;
-            logins::run(
+            auth_rollout::run(
                 server,
                 scratch,
-                &logins::AuthRolloutPlan {
+                &auth_rollout::AuthRolloutPlan {
                     from,
                     timeout_multiplier: patience,
                 },
@@ -446,14 +446,14 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             .await
         }
         Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
-        Scenario::PutBack => restored_copy::run(server, scratch).await,
+        Scenario::PutBack => restored_data_dir::run(server, scratch).await,
         Scenario::OldCrash(mut plan) => {
             plan.from = resolve_older_binary(&plan.from)?;
             old_version_crash::run(server, scratch, &plan).await
         }
         Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
-        Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
-        Scenario::Syncs => syncs::run(server, scratch).await,
+        Scenario::QuietYear(plan) => year_simulation::run(server, scratch, &plan).await,
+        Scenario::Syncs => fsync_trace::run(server, scratch).await,
         Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
         Scenario::Seeded(seeded) => run_injected_bugs(server, scratch, seeded).await,
         Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
@@ -528,14 +528,14 @@ async fn run_injected_bugs(
     scratch: &ScratchDir,
     seeded: InjectedBugsArguments,
 ) -> anyhow::Result<Report> {
-    let plan = seeded_bugs::BugDetectionPlan {
+    let plan = injected_bugs::BugDetectionPlan {
         only: seeded.only,
         first_seed: seeded.seed.unwrap_or_else(chaos::seed_from_clock),
         duration: Duration::from_secs(seeded.seconds),
         runs: seeded.runs,
         network: seeded.network,
     };
-    seeded_bugs::run(server, scratch, &seeded.output, &plan).await
+    injected_bugs::run(server, scratch, &seeded.output, &plan).await
 }
 
 /// Successive runs, each with the next seed.
@@ -657,7 +657,7 @@ mod tests {
     fn documented_commands_parse() {
         let program = Arguments::command();
         let subcommands: Vec<&str> = program.get_subcommands().map(clap::Command::get_name).collect();
-        for arguments in loadtest::manual::documented_commands("jepsen", &subcommands) {
+        for arguments in loadtest::doc_commands::documented_commands("jepsen", &subcommands) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("jepsen".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -16,7 +16,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::image::{self, is_quarantined_wal_tail, is_sst_file};
+use crate::data_dir_image::{self, is_quarantined_wal_tail, is_sst_file};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
 use crate::node::{Node, POLL_INTERVAL, last_log_lines};
 use crate::verdict::{Report, log_progress};
@@ -74,7 +74,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -
         .map(|writer| write_until_failure(address, writer, Arc::clone(&contents)))
         .collect();
     let deadline = Instant::now() + LOAD_TIMEOUT;
-    while image::count_files(&dir, "state", is_sst_file)? < plan.tables
+    while data_dir_image::count_files(&dir, "state", is_sst_file)? < plan.tables
         && node.is_running()
         && Instant::now() < deadline
     {
@@ -89,7 +89,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &CrashUpgradePlan) -
     node.kill()?;
     small.stop().await;
     let written = large.join_all().await.concat();
-    let tables = image::count_files(&dir, "state", is_sst_file)?;
+    let tables = data_dir_image::count_files(&dir, "state", is_sst_file)?;
     report.add_measurement("state SST files when the node was killed", tables);
     report.add_measurement(
         "large writes",
@@ -134,11 +134,11 @@ async fn start_and_verify_twice(
         }
         report.add_measurement(
             &format!("SST files after the {start} start"),
-            image::count_files(&dir, "state", is_sst_file)?,
+            data_dir_image::count_files(&dir, "state", is_sst_file)?,
         );
         node.kill()?;
     }
-    for name in image::quarantined_names(&dir)?
+    for name in data_dir_image::quarantined_names(&dir)?
         .iter()
         .filter(|name| !is_quarantined_wal_tail(name))
     {

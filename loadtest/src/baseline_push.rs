@@ -106,7 +106,7 @@ impl Service {
 mod tests {
     use std::time::Duration;
 
-    use crate::company::{SimulationPlan, run};
+    use crate::app_simulation::{SimulationPlan, run};
 
     #[tokio::test]
     async fn simulated_applications_get_correct_instance_lists() {

@@ -16,7 +16,7 @@ use crate::peers::wait_until_serving;
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::procfs;
-use crate::relay::DelayProxy;
+use crate::delay_proxy::DelayProxy;
 use crate::run::{LoadPlan, VerificationLevel, Workload, run};
 
 /// If every node uses less than this fraction of its CPU quota, the bottleneck was elsewhere.

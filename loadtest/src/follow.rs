@@ -1,7 +1,7 @@
 //! Measures syncing with another registry: the initial sync of many configs and services, the propagation delay in each
 //! direction, and the memory and CPU time of both servers.
 
-mod ledger;
+mod liveness;
 pub mod migration;
 mod servers;
 

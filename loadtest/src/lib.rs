@@ -15,7 +15,7 @@
 //! - [`fanout`]: time until listeners are notified; [`idle_connections`]: many idle connections;
 //! - [`mcp_polling`]: many clients that poll for MCP servers;
 //! - [`logins`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
-//! - [`capacity`]: memory and bytes sent at maximum scale; [`company`]: many applications over a working day;
+//! - [`capacity`]: memory and bytes sent at maximum scale; [`app_simulation`]: many applications over a working day;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
@@ -23,7 +23,7 @@
 //! - [`run`]: closed and open loops; [`results`]: their results as text and JSON;
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`relay`]); [`growth`]: costs as the number of configs grows;
+//!   ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
 //! - [`report`]: measures and writes the published benchmarks.
 
 mod baseline_grpc;
@@ -31,7 +31,7 @@ mod baseline_push;
 pub mod baseline_server;
 pub mod capacity;
 pub mod cluster;
-pub mod company;
+pub mod app_simulation;
 pub mod compare;
 pub mod content;
 pub mod cpu_quota;
@@ -46,7 +46,7 @@ pub mod http;
 pub mod idle_connections;
 pub mod login_storm;
 pub mod logins;
-pub mod manual;
+pub mod doc_commands;
 pub mod mcp_polling;
 pub mod metrics;
 pub mod naming;
@@ -54,7 +54,7 @@ pub mod peers;
 pub mod ports;
 pub mod process;
 pub mod procfs;
-pub mod relay;
+pub mod delay_proxy;
 pub mod report;
 pub mod results;
 pub mod run;

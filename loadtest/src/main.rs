@@ -621,7 +621,7 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        for arguments in loadtest::manual::documented_commands("loadtest", &[]) {
+        for arguments in loadtest::doc_commands::documented_commands("loadtest", &[]) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -13,10 +13,10 @@ use serde::{Deserialize, Serialize};
 use crate::http::{encode_form, write_form, write_request};
 
 pub mod fanout;
-pub mod fill;
+pub mod bulk_registration;
 pub mod heartbeats;
 pub mod propagation;
-pub mod storm;
+pub mod rolling_restart;
 pub(crate) mod workload;
 
 /// Path of register and deregister on every Nacos-compatible server.

@@ -5,13 +5,13 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Args;
-use loadtest::company::{self, SimulationPlan};
+use loadtest::app_simulation::{self, SimulationPlan};
 use loadtest::compare::Comparison;
 use loadtest::fanout::FanoutPlan;
-use loadtest::naming::fill::{BulkRegistrationPlan, RegistrationProtocol};
+use loadtest::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol};
 use loadtest::naming::propagation::PropagationPlan;
-use loadtest::naming::storm::RollingRestartPlan;
-use loadtest::naming::{fanout, fill as filling, propagation as spreading, storm as storming};
+use loadtest::naming::rolling_restart::RollingRestartPlan;
+use loadtest::naming::{fanout, bulk_registration as filling, propagation as spreading, rolling_restart as storming};
 use loadtest::peers::RunningServer;
 use loadtest::process::ScratchDir;
 use loadtest::run::VerificationLevel;
@@ -129,7 +129,7 @@ pub(crate) struct SimulationArguments {
     after_loss: u64,
     /// Phases to skip.
     #[arg(long, value_enum, value_delimiter = ',')]
-    skip: Vec<company::OptionalPhase>,
+    skip: Vec<app_simulation::OptionalPhase>,
     /// Seconds to wait for correct instance lists in each phase. A timeout ends the run.
     #[arg(long, default_value_t = 300)]
     timeout: u64,
@@ -178,7 +178,7 @@ async fn run_simulation_on_server(
         change_timeout: Duration::from_secs(arguments.timeout),
     };
     let kill = tested.running.as_mut().map(|running| |node| running.kill(node));
-    let figures = Box::pin(company::run(&plan, kill)).await?;
+    let figures = Box::pin(app_simulation::run(&plan, kill)).await?;
     arguments.servers.print_results(&figures)?;
     Ok(figures.is_ok())
 }

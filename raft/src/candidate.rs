@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::message::{Body, VoteReply, VoteRequest};
 use crate::quorum::VoteTally;

@@ -5,7 +5,7 @@
 //! detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
 //! leader, and reports the conflict in [`crate::Status::conflict`].
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::message::{Append, SnapshotMeta};
 use crate::types::{EntryId, Index, NodeId, Term};

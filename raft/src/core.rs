@@ -7,7 +7,7 @@ use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
 use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
@@ -19,7 +19,7 @@ use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
 use crate::read::ForwardedReads;
-use crate::recovered::Identity;
+use crate::recovered_state::Identity;
 use crate::replication::entries_match_log;
 use crate::types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,

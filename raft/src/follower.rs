@@ -1,6 +1,6 @@
 //! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;

@@ -134,9 +134,9 @@
 //! | membership, learners | `membership`, `leader`, `quorum` | thesis §4.1-4.3 |
 //! | transfer | `transfer` | thesis §3.10 |
 //! | snapshots, compaction | `snapshot_send`, `snapshot_receive`, `log` | paper §7; thesis §5 |
-//! | silent data loss | `suspicion`, `conflict` | this crate |
+//! | silent data loss | `data_loss`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
-//! | tick coalescing | `idle` | this crate |
+//! | tick coalescing | `tick_coalescing` | this crate |
 //!
 //! # Injected bugs
 //!
@@ -144,7 +144,7 @@
 //! for the list. Comments refer to the hazards behind these guards by the same names: R1, R2, R3, R4, R5, R5Rollback,
 //! R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
 
-mod bugs;
+mod injected_bugs;
 mod candidate;
 mod config;
 mod conflict;
@@ -153,7 +153,7 @@ mod effects;
 mod entry;
 mod error;
 mod follower;
-mod idle;
+mod tick_coalescing;
 mod inflight;
 mod input;
 mod leader;
@@ -164,18 +164,18 @@ mod node;
 mod progress;
 mod quorum;
 mod read;
-mod recovered;
+mod recovered_state;
 mod replication;
 mod role;
 mod snapshot_receive;
 mod snapshot_send;
 mod status;
-mod suspicion;
+mod data_loss;
 mod transfer;
 mod types;
 mod writes;
 
-pub use bugs::Bug;
+pub use injected_bugs::Bug;
 
 pub use config::Config;
 pub use conflict::Conflict;
@@ -193,7 +193,7 @@ pub use message::{
 };
 pub use node::Raft;
 pub use quorum::VoteTally;
-pub use recovered::{Identity, RecoveredState};
+pub use recovered_state::{Identity, RecoveredState};
 pub use status::{PeerStatus, Status};
 pub use types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,

@@ -14,7 +14,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::RecoveredState;
+use crate::recovered_state::RecoveredState;
 use crate::types::{Checksum, EntryId, Index, LogBase, Term};
 
 /// The in-memory part of the Raft log: its terms, its last and durable indices, and a cache of the newest

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::candidate::Candidate;
 use crate::config::Config;
 use crate::core::{Core, DiskReadPurpose, TERM_AND_INDEX_MAX};
@@ -21,7 +21,7 @@ use crate::message::{Body, Message, Proposal, ReadIndexReply, DataLossRepaired, 
 use crate::progress::ReplicationMode;
 use crate::quorum::VoteTally;
 use crate::read::{ForwardedReads, PendingRead};
-use crate::recovered::{Identity, RecoveredState};
+use crate::recovered_state::{Identity, RecoveredState};
 use crate::role::{Role, ElectionTimer};
 use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Term, Token};

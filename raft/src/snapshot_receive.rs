@@ -13,7 +13,7 @@
 
 use bytes::{Bytes, BytesMut};
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::effects::{ChunkWrite, SnapshotTask};
 use crate::message::{AppendReply, Body, SnapshotChunk, SnapshotMeta, SnapshotReply};

@@ -7,7 +7,7 @@
 
 use std::collections::VecDeque;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::{Core, DiskReadPurpose, PendingSnapshot};
 use crate::effects::{LoadTarget, SnapshotTask};
 use crate::input::LoadResult;

@@ -95,7 +95,7 @@ impl Gateway {
             .spawn_until_shutdown(super::permissions::monitor_permissions(watched));
         gateway
             .stopping
-            .spawn_until_shutdown(super::evacuation::redirect_clients_while_lagging(gateway.clone()));
+            .spawn_until_shutdown(super::lag_redirect::redirect_clients_while_lagging(gateway.clone()));
         if gateway.services.is_some() {
             let waited_for = gateway.clone();
             gateway

@@ -20,7 +20,7 @@ use super::dispatch::HandlerEntry;
 use super::gateway::Gateway;
 use super::guard::PermissionCheck;
 use super::permissions::ClientPermissions;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use domain::model::ServiceKey;
 
 /// All entries of the handler table.

@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::handlers;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::access::unauthorized_requests::UnauthorizedRequest;
 use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use domain::access::{Directory, Kind, VisibilityFilter};

@@ -23,7 +23,7 @@ use super::gateway::Gateway;
 use super::message_queue::MessageQueue;
 use super::{admission, redo, stream, unsupported};
 use crate::service::clients::admission::ConnectionSlot;
-use crate::service::clients::pressure::REQUESTS_MAX;
+use crate::service::clients::load_monitor::REQUESTS_MAX;
 use crate::service::clients::request_stats::CountedRequest;
 use engine::clock;
 use engine::cluster::{BoxFuture, PeerRequestExchange};

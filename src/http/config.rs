@@ -21,7 +21,7 @@ mod releases;
 mod removal;
 mod selection;
 mod syntax;
-mod transfer;
+mod import_export;
 mod v1;
 mod v2;
 mod v3;
@@ -42,7 +42,7 @@ pub(super) static ROWS: &[&[Route]] = &[
     removal::ROWS,
     syntax::ROWS,
     atomic_changes::ROWS,
-    transfer::ROWS,
+    import_export::ROWS,
     v1::ROWS,
     v2::ROWS,
     v3::ROWS,

@@ -9,11 +9,11 @@ mod dns;
 mod environments;
 mod files;
 mod find;
-mod follow;
+mod registry_sync;
 mod imports;
 mod keys;
 mod limits;
-mod lost_services;
+mod service_outages;
 mod maintenance;
 mod namespaces;
 #[cfg(feature = "openapi")]
@@ -32,11 +32,11 @@ pub(super) static ROWS: &[&[Route]] = &[
     dns::ROWS,
     files::ROWS,
     find::ROWS,
-    follow::ROWS,
+    registry_sync::ROWS,
     preview::ROWS,
     imports::ROWS,
     limits::ROWS,
-    lost_services::ROWS,
+    service_outages::ROWS,
     maintenance::ROWS,
     namespaces::ROWS,
     dependencies::ROWS,

@@ -1,12 +1,12 @@
 //! Cluster membership: bootstrap, peer connections, address changes, removal and repair of a node.
 
-pub(super) mod boots;
+pub(super) mod boot_numbers;
 pub(super) mod bootstrap;
 pub(super) mod cluster_mismatch;
 pub(super) mod feature_level;
 pub(super) mod formation;
 pub(super) mod peer_connections;
 pub(super) mod peers;
-pub(super) mod readdress;
+pub(super) mod address_change;
 pub(super) mod removal;
 pub(super) mod repair;

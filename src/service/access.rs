@@ -19,7 +19,7 @@ mod login_limiter;
 pub mod logins;
 mod passwords;
 mod permissions;
-pub mod review;
+pub mod permission_recheck;
 pub mod sso;
 pub(super) mod tokens;
 pub mod unauthorized_requests;

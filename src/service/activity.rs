@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::access::CallerPermissions;
 use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, to_audit_log_row};
-use super::base::outcome::table_read_error;
+use super::base::error_mapping::table_read_error;
 use super::search::SearchPattern;
 use super::services::Services;
 use domain::access::{Kind, Resource, VisibilityFilter};

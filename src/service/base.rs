@@ -7,7 +7,7 @@ pub(super) mod documents;
 pub mod failure_log;
 pub mod log;
 pub mod node;
-pub(super) mod outcome;
+pub(super) mod error_mapping;
 pub(crate) mod read_index;
 pub mod readiness;
 pub mod release_options;

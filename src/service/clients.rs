@@ -5,7 +5,7 @@
 pub mod admission;
 pub mod expensive_reads;
 pub mod limits;
-pub mod pressure;
+pub mod load_monitor;
 pub mod processes;
 mod recent_disconnects;
 pub mod request_stats;

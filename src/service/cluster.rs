@@ -9,7 +9,7 @@ pub mod notices;
 pub mod outages;
 mod replica;
 pub mod server_list;
-pub mod trends;
+pub mod load_history;
 
 use std::sync::Arc;
 
@@ -19,7 +19,7 @@ use self::consistency::ConsistencyCheck;
 use self::notices::Notices;
 use self::outages::MemberOutages;
 use self::server_list::ServerList;
-use self::trends::Trends;
+use self::load_history::Trends;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;

@@ -26,7 +26,7 @@ pub use self::request::{PublishRequest, NewGrayVersion, RawConfigName};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::table_read_error;
+use super::base::error_mapping::table_read_error;
 use super::base::read_index::ReadIndexBatcher;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;

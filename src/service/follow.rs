@@ -3,7 +3,7 @@
 //! * Live migration: applications move from a running Nacos or r-nacos to this cluster, one by one. Configs, services
 //!   and instances are synced in both directions.
 //! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
-//!   (`site`).
+//!   (`site_replication`).
 //!
 //! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
 //! decisions. The leader executes them ([`run`]) in these loops:
@@ -13,15 +13,15 @@
 //! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
 //! | `watch`, for each of these | maintains the connections for notifications |
 //! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
-//! | `check` | compares what applications receive on both sides |
-//! | `slow_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
+//! | `consistency_check` | compares what applications receive on both sides |
+//! | `periodic_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
 
 mod attributes;
-mod check;
-mod claim;
+mod consistency_check;
+mod sync_ownership;
 mod configs;
-mod copying;
+mod config_copy;
 mod error;
 pub mod finish;
 mod gray_versions;
@@ -31,20 +31,20 @@ mod instances;
 mod keys;
 mod leader;
 mod namespaces;
-pub mod pending;
-mod plans;
+pub mod pending_changes;
+mod plan_execution;
 mod pool;
 mod preview;
 mod progress;
-mod relisting;
+mod full_listing;
 mod remote_configs;
 mod report;
-mod resources;
+mod ai_resources;
 mod services;
-mod site;
-mod slow_sync;
+mod site_replication;
+mod periodic_sync;
 mod start;
-mod sync_base;
+mod last_synced;
 mod sync_loop;
 mod sync_state;
 mod watch;
@@ -55,18 +55,18 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde::Serialize;
 
 pub use self::leader::run;
-use self::pending::LocalChanges;
+use self::pending_changes::LocalChanges;
 pub use self::preview::{PlannedWrite, Preview};
 pub use self::report::{PendingRemovals, SyncReport};
-pub use self::site::SiteInfo;
-pub(in crate::service) use self::site::is_same_cluster;
+pub use self::site_replication::SiteInfo;
+pub(in crate::service) use self::site_replication::is_same_cluster;
 pub use self::start::SyncOptions;
 pub use self::worker::SyncDependencies;
 use super::base::dependencies::SharedDependencies;
 use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::service::base::caller::Caller;
 pub use domain::follow::{Side, SyncPhase, SyncTask};
 use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};

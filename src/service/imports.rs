@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
-use migration::sync_base::{Drift, sync_key_and_md5};
+use migration::last_synced::{Drift, sync_key_and_md5};
 
 pub use self::accounts::DryRunAccounts;
 pub use self::job::{ImportJobs, JobStatus};

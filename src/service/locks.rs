@@ -16,7 +16,7 @@ use tokio::time::Instant;
 
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::unexpected_outcome_error;
+use super::base::error_mapping::unexpected_outcome_error;
 use crate::service::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};

@@ -9,7 +9,7 @@ pub mod lists;
 pub mod lost_services;
 mod maintenance;
 mod metrics;
-pub mod proxied;
+pub mod proxied_clients;
 pub mod service_stats;
 pub mod subscribers;
 pub mod switches;

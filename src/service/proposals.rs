@@ -14,7 +14,7 @@ use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};

@@ -24,7 +24,7 @@ use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::base::release_options::ProposalOptions;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;

@@ -60,7 +60,7 @@ pub struct NamingServices {
     /// Health details of instances.
     pub health: naming::health::HealthReports,
     /// Retains instances while the proxy in front of their clients restarts.
-    pub proxied: Arc<naming::proxied::ProxiedClients>,
+    pub proxied: Arc<naming::proxied_clients::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
     /// Clients of the registry.

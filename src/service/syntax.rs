@@ -8,7 +8,7 @@ use super::base::caller::Caller;
 use super::base::dependencies::SharedDependencies;
 use super::base::documents::Documents;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::table_read_error;
+use super::base::error_mapping::table_read_error;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};

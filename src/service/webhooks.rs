@@ -52,7 +52,7 @@ use super::base::dependencies::SharedDependencies;
 use super::base::documents::{self, ATTEMPTS_MAX, Documents};
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::table_read_error;
+use super::base::error_mapping::table_read_error;
 use super::peer_queries::PeerQuerier;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;

@@ -18,7 +18,7 @@ use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal;
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::space::{DiskBudget, statvfs};
 use crate::table::{Tables, TablesContext};

@@ -17,7 +17,7 @@ use fjall::CompressionType;
 
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
-use crate::finding::RecoveryFinding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::fjall_internals::{self, LsmTree};
 use crate::journal::{self, DatabaseKind};
 use crate::platform;

@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `FORMAT` | format version, identity | written last when the directory is initialized |
 //! | `LOCK` | locked by the process that uses the directory | – |
-//! | `mark` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
+//! | `checkpoint` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
 //! | `members` | copy of the memberships in the log | replaced atomically, synced |
 //! | `wal/` | fjall: the log, term and vote, the base of the log | every batch synced |
 //! | `state/` | fjall: the tables of the state machine and their applied position | before the log is compacted |
@@ -35,7 +35,7 @@
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
 //!   corruption is always reported.
-//! * Known limitation: the log above the fsync position recorded in `mark` (at most one second or 8 MiB) may be
+//! * Known limitation: the log above the fsync position recorded in `checkpoint` (at most one second or 8 MiB) may be
 //!   corrupted on disk after it was reported as complete. If that happens to the last batch, it is indistinguishable
 //!   from a torn write.
 //! * Startup deletes no data. An OS error aborts it, and is never treated as corruption.
@@ -60,22 +60,22 @@ mod dir;
 mod error;
 mod error_hints;
 pub mod fault;
-mod finding;
+mod recovery_finding;
 mod fjall_internals;
 mod frames;
 mod hard_state;
 mod incremental_sync;
-mod install;
+mod snapshot_install;
 pub mod journal;
 mod log;
-pub mod mark;
+pub mod checkpoint;
 mod membership;
-mod merge;
+mod compaction;
 mod metrics;
 mod open;
 pub mod platform;
 pub mod recover;
-mod secret_hash;
+mod seeded_hash;
 pub mod snapshot;
 mod space;
 mod store;
@@ -92,12 +92,12 @@ pub use data_dir::{DataDir, InitStage};
 pub use dir::{FORMAT_VERSION, FormatFile, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};
 pub use error_hints::DatabaseError;
-pub use finding::RecoveryFinding;
+pub use recovery_finding::RecoveryFinding;
 pub use frames::FrameFile;
 pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
 pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
-pub use secret_hash::RandomSeedHashBuilder;
+pub use seeded_hash::RandomSeedHashBuilder;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};

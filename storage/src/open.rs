@@ -2,7 +2,7 @@
 //! recovery.
 //!
 //! The order matters. Nothing is truncated, moved or overwritten before the possible data loss is recorded in the log
-//! checkpoint file (`mark`, with the node's identity, vote and fsync position) and synced. Otherwise the directory
+//! checkpoint file (`checkpoint`, with the node's identity, vote and fsync position) and synced. Otherwise the directory
 //! would look healthy after a second crash, although data was lost.
 //!
 //! 1. scan both databases and check the permissions, read-only; check identity, version and checkpoint;
@@ -32,11 +32,11 @@ use crate::data_dir::DataDir;
 use crate::database::{self, DatabaseScan, Manifest};
 use crate::dir::{self, FORMAT_VERSION, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::finding::RecoveryFinding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::hard_state::HardStateRecord;
 use crate::journal::DatabaseKind;
 use crate::log::{LogReader, WalChange};
-use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::membership::{self, Memberships};
 use crate::metrics::WriterMetrics;
 use crate::snapshot::Snapshots;

@@ -17,7 +17,7 @@ use crate::dir::{self, FORMAT_VERSION, FormatFile};
 use crate::error::OpenError;
 use crate::hard_state::HardStateRecord;
 use crate::log::{WalChange, entry_position};
-use crate::mark::{CheckpointSlots, LogCheckpoint};
+use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{ClusterId, OpenedStorage, Options, Paths, RecoveryFinding, StateLayout, membership};
 pub use inspect::{Inspection, inspect};

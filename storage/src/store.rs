@@ -49,7 +49,7 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::fjall_internals::{self, RUNS_LISTED_MAX, LsmTree};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
-use crate::merge::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
 use crate::verify::Verifier;

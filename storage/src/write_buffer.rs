@@ -20,7 +20,7 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 use crate::changes::{Changes, RowRanges};
-use crate::secret_hash::RandomSeedHashBuilder;
+use crate::seeded_hash::RandomSeedHashBuilder;
 
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();

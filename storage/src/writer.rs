@@ -52,7 +52,7 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{CheckpointFile, LogCheckpoint};
+use crate::checkpoint::{CheckpointFile, LogCheckpoint};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};

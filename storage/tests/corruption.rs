@@ -6,7 +6,7 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Persist, Term};
 use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
-use storage::mark::{CheckpointSlots, SLOT_BYTES, SLOT_STRIDE};
+use storage::checkpoint::{CheckpointSlots, SLOT_BYTES, SLOT_STRIDE};
 use storage::{OpenError, RecoveryFinding};
 
 use crate::support::{
@@ -702,7 +702,7 @@ fn conflicting_votes_in_one_term_are_rejected() {
     let mut bytes = vec![0; 8192];
     for (slot, sequence) in [(0, sequence), (1, sequence + 1)] {
         let at = slot * SLOT_STRIDE as usize;
-        bytes[at..at + SLOT_BYTES].copy_from_slice(&storage::mark::encode_slot(sequence, &mark));
+        bytes[at..at + SLOT_BYTES].copy_from_slice(&storage::checkpoint::encode_slot(sequence, &mark));
     }
     std::fs::write(copy.path().join("mark"), bytes).unwrap();
     let Err(error) = open(copy.path()) else {

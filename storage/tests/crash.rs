@@ -465,8 +465,8 @@ fn both_copies_of_vote_are_durable_before_sending() {
     copy_directory(dir.path(), &album.path().join("answered"));
     node.close();
     let answered = album.path().join("answered");
-    let Ok(storage::mark::CheckpointSlots::Read { mark, .. }) =
-        storage::mark::CheckpointSlots::read(&answered.join("mark"))
+    let Ok(storage::checkpoint::CheckpointSlots::Read { mark, .. }) =
+        storage::checkpoint::CheckpointSlots::read(&answered.join("mark"))
     else {
         panic!("no mark");
     };

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogBase, NodeId, Persist, Term};
 use storage::codec::{CodecError, HEADER_BYTES, decode, decode_slice, encode};
-use storage::mark::{LogCheckpoint, decode_slot, encode_slot};
+use storage::checkpoint::{LogCheckpoint, decode_slot, encode_slot};
 use storage::{ClusterId, InitStage, Table};
 
 use crate::support::{Node, init_data_dir, members, read_sparse, temp_dir, write_sparse};

@@ -5,7 +5,7 @@ mod corruption;
 mod crash;
 mod golden;
 mod initialization;
-mod outcomes;
+mod long_running_corruption;
 mod recovery;
 mod snapshot;
 mod space;

@@ -2,21 +2,21 @@
 
 mod ai;
 mod ai_files;
-mod copies;
+mod copied_attributes;
 #[cfg(feature = "mysql")]
 mod database;
 mod directory;
 mod limits;
-mod manual;
+mod doc_examples;
 mod migration;
 mod pipes;
 mod results;
-mod rules;
+mod cli_invariants;
 mod run;
-mod sync_base;
-mod targets;
+mod last_synced_state;
+mod mistyped_targets;
 mod tls;
-mod with_users;
+mod auth_server;
 
 use std::fs;
 use std::path::Path;

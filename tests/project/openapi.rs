@@ -2,7 +2,7 @@
 //! also has are described from the requests and responses of `tests/server/conformance.rs`, and the others from
 //! `rnacos::http::openapi`. `REWRITE=1 cargo test --workspace --test project openapi` updates it.
 
-mod checked_api;
+mod validating_client;
 mod operations;
 mod responses;
 mod schemas;

@@ -1,7 +1,7 @@
 //! Servers that sync with another registry: a mock Nacos from which applications migrate, or another rnacos cluster.
 
 mod nacos;
-mod sites;
+mod read_only_replica;
 
 use std::net::SocketAddr;
 use std::time::Duration;

@@ -8,7 +8,7 @@ mod console;
 mod divergence;
 mod isolated_reads;
 mod naming;
-mod operators;
+mod admin_queries;
 mod server_list;
 mod starting;
 mod writers;

@@ -71,7 +71,7 @@ test('proposals lead to their page, whatever they change', () => {
 });
 
 test('every action of the server has words', () => {
-  const source = readFileSync('../crates/domain/src/kinds/action.rs', 'utf8');
+  const source = readFileSync('../crates/domain/src/kinds/audit_action.rs', 'utf8');
   const actions = [...source.matchAll(/"([a-z]+\.[a-z]+)"/g)].map(found => found[1]!);
   expect(actions.length).toBeGreaterThan(20);
   expect([...new Set(actions)].filter(action => !(action in ACTS))).toEqual([]);

@@ -1,7 +1,7 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
 mod directory;
-mod documents;
+mod mcp_and_agents;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
@@ -293,7 +293,7 @@ pub(super) async fn run_mcp_or_agent_command(
             latest,
             way,
             place,
-        } => documents::put(kind, file, *latest, way, place, settings).await,
+        } => mcp_and_agents::put(kind, file, *latest, way, place, settings).await,
         McpOrAgentCommand::Rm {
             name,
             release,

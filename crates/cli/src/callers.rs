@@ -53,7 +53,7 @@ pub(super) async fn show_callers(
         let like = context.client.services(namespace, service).await?;
         if !like.iter().any(|it| it.name == service && it.group == group) {
             let reason =
-                crate::hints::missing_service_message(&mut context.client, (namespace, group, service)).await;
+                crate::typo_hints::missing_service_message(&mut context.client, (namespace, group, service)).await;
             if must_exist {
                 return Err(Failure::Failed(reason));
             }

@@ -21,7 +21,7 @@ use self::write::{ChangeOptions, put_file, remove, rollback};
 use crate::ai::promotion::{Promotion, adapt_content_to_target};
 use crate::arguments::config::{ConfigCommand, ConfigName, PromoteCommand};
 use crate::arguments::server::ConnectionArgs;
-use crate::hints::missing_config_message;
+use crate::typo_hints::missing_config_message;
 use crate::output::{format_table, warn};
 use crate::watch;
 use crate::{CommandResult, Context, Failure, Output};

@@ -94,10 +94,10 @@ impl Context {
         })
     }
 
-    /// Checks that the namespaces of a command exist; see [`crate::hints::check_namespace`].
+    /// Checks that the namespaces of a command exist; see [`crate::typo_hints::check_namespace`].
     pub(crate) async fn check_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
         for id in ids.iter().filter(|_| !self.forces_namespace) {
-            crate::hints::check_namespace(&mut self.client, id).await?;
+            crate::typo_hints::check_namespace(&mut self.client, id).await?;
         }
         Ok(self)
     }

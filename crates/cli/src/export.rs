@@ -4,9 +4,9 @@ mod accounts;
 mod backup_items;
 mod instances;
 mod remote_only;
-mod resources;
+mod prompts_and_skills;
 mod target;
-mod transfer;
+mod r_nacos_file;
 
 use std::fs::File;
 use std::io::Write as _;
@@ -21,7 +21,7 @@ use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
 use crate::progress::{Progress, Unit};
-use crate::sync_base::LastSyncedState;
+use crate::last_synced::LastSyncedState;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
@@ -31,7 +31,7 @@ use migration::batcher::ImportFilter;
 use migration::item::{Item, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::report::{Outcome, Report};
-use migration::skipped;
+use migration::skipped_data;
 
 /// Number of items that are read ahead.
 const READ_AHEAD_ITEMS: usize = 64;
@@ -73,7 +73,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             export_to_registry(&remote, &how, SourceProduct::Nacos, prune, settings).await
         }
         ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
-            transfer::export_to_file(Path::new(&remote.at), &how, settings).await
+            r_nacos_file::export_to_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
             export_to_registry(&remote, &how, SourceProduct::RNacos, false, settings).await
@@ -125,7 +125,7 @@ async fn items_excluded_from_zip(client: &mut Client, namespace: &str) -> Result
     let lost: Vec<_> = lost
         .map(|kind| (kind, "a zip file can contain only configs"))
         .collect();
-    Ok(skipped::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
+    Ok(skipped_data::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
 }
 
 async fn export_to_registry(

@@ -24,7 +24,7 @@ use migration::item::{Item, Name, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
-use migration::sync_base;
+use migration::last_synced;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
@@ -150,18 +150,18 @@ impl Import {
         origin: &ImportOrigin,
         how: &MigrationOptions,
     ) -> Result<Report, Failure> {
-        let before = crate::sync_base::read(&mut self.client)
+        let before = crate::last_synced::read(&mut self.client)
             .await?
             .unwrap_or_default();
         let report = self.import_all(origin, how, false).await?;
-        let aliases: Vec<_> = sync_base::previous_source_ids(&before, &report.md5s)
+        let aliases: Vec<_> = last_synced::previous_source_ids(&before, &report.md5s)
             .iter()
             .map(ToString::to_string)
             .collect();
         if report.abort_reason.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
             self.client
-                .request_extension(http::Method::PUT, sync_base::SYNC_BASE_ROUTE, &params)
+                .request_extension(http::Method::PUT, last_synced::SYNC_BASE_ROUTE, &params)
                 .await?;
         }
         if !self.stores_base {
@@ -189,7 +189,7 @@ impl Import {
         let advice = "import before adding an approval rule, or relax the rule first";
         finish_report(
             read,
-            taken.map_err(|failure| crate::advice::replace_propose_hint(failure, advice))?,
+            taken.map_err(|failure| crate::error_hints::replace_propose_hint(failure, advice))?,
         )
     }
 

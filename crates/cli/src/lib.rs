@@ -5,7 +5,7 @@
 //! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
 //! `output`, the `confirm` prompts, and the `exit` codes.
 
-mod advice;
+mod error_hints;
 mod ai;
 mod arguments;
 mod backup;
@@ -21,7 +21,7 @@ mod exit;
 mod export;
 mod follow;
 mod health;
-mod hints;
+mod typo_hints;
 mod import;
 pub mod invocation;
 mod limit;
@@ -35,7 +35,7 @@ mod recover;
 mod release;
 mod server_selection;
 mod service;
-mod sync_base;
+mod last_synced;
 mod users;
 mod watch;
 mod webhook;
@@ -115,7 +115,7 @@ fn report_invalid_arguments(rejection: ArgumentsError) -> ExitCode {
 /// Reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("{}", advice::error_with_hint(.0))]
+    #[error("{}", error_hints::error_with_hint(.0))]
     Client(#[from] ClientError),
     #[error(transparent)]
     Backup(#[from] BackupError),

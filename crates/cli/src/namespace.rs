@@ -3,7 +3,7 @@
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::advice::replace_propose_hint;
+use crate::error_hints::replace_propose_hint;
 use crate::arguments::naming::{ApprovalRuleOptions, NamespaceCommand};
 use crate::config::plan::namespace_exists;
 use crate::output::{field_or_empty, format_count, warn};
@@ -178,7 +178,7 @@ async fn set_approvals(
         )));
     }
     if count > 0 && (group, name) != ("", "") {
-        crate::hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
+        crate::typo_hints::warn_if_rule_matches_nothing(&mut context.client, (id, group, name)).await;
     }
     let listed = Value::from(rules.clone()).to_string();
     let mut params = vec![("namespaceId", id), ("rules", &listed)];

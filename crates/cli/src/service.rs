@@ -5,7 +5,7 @@ use serde_json::{Map, Value};
 use crate::arguments::naming::{ServiceCommand, ServiceName};
 use crate::arguments::server::ConnectionArgs;
 use crate::output::warn;
-use crate::{CommandResult, Context, Failure, Output, callers, hints, watch};
+use crate::{CommandResult, Context, Failure, Output, callers, typo_hints, watch};
 use client::{Address, ClientError, Instance};
 use domain::model::address;
 use engine::settings::Settings;
@@ -48,7 +48,7 @@ pub(super) async fn run(command: &ServiceCommand, settings: &Settings) -> Comman
         } => {
             let metadata = pairs_to_json(metadata)?;
             let mut context = open(server).await?;
-            hints::check_group_of_service(&mut context.client, service_key(name)).await;
+            typo_hints::check_group_of_service(&mut context.client, service_key(name)).await;
             context.confirm_write(&format!("register {address} for {}", name.service))?;
             context
                 .client
@@ -92,7 +92,7 @@ async fn deregister(
     let (service, wanted) = (&name.service, split_host_port(address));
     match context.client.instances(service_key(name)).await {
         Ok(there) if there.is_empty() => {
-            let reason = hints::missing_service_message(&mut context.client, service_key(name)).await;
+            let reason = typo_hints::missing_service_message(&mut context.client, service_key(name)).await;
             return Output::already_removed_result(context.json, must_exist, reason);
         }
         Ok(mut there) => {
@@ -145,7 +145,7 @@ async fn get(mut context: Context, name: &ServiceName) -> CommandResult {
     if found.iter().all(|it| it.site.is_empty()) {
         let rows: Vec<_> = found.iter().map(instance_row).collect();
         let note = match found.is_empty() {
-            true => Some(hints::missing_service_message(&mut context.client, service_key(name)).await),
+            true => Some(typo_hints::missing_service_message(&mut context.client, service_key(name)).await),
             false => None,
         };
         return Ok(Output::table(context.json, &found, head, &rows)

@@ -4,7 +4,7 @@
 
 mod body;
 mod connect;
-mod race;
+mod happy_eyeballs;
 mod tls;
 mod trust;
 mod url;
@@ -27,7 +27,7 @@ pub use self::body::Body;
 #[cfg(feature = "grpc")]
 pub(crate) use self::connect::open_for_http2;
 pub use self::connect::open_socket;
-pub use self::race::first_success;
+pub use self::happy_eyeballs::first_success;
 pub use self::tls::{Tls, TlsFiles};
 pub use self::url::{Url, UrlCredentials};
 use domain::model::with_causes;

@@ -19,7 +19,7 @@ mod entry;
 pub mod gray;
 mod history;
 mod index;
-pub mod label_terms;
+pub mod label_expression;
 mod search;
 mod store;
 mod versions;

@@ -3,17 +3,17 @@
 //!
 //! | Module | Responsibility |
 //! |---|---|
-//! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
-//! | `sync_base` | finding the last-synced state of a remote registry; also used by import and export |
+//! | `three_way_merge` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
+//! | `last_synced` | finding the last-synced state of a remote registry; also used by import and export |
 //! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
-//! | `remote_copies` | creating and removing remote mirrors of local instances |
-//! | `local_copies` | creating and removing local mirrors of remote instances |
-//! | `persistent` | copying and removing persistent instances |
+//! | `remote_mirrors` | creating and removing remote mirrors of local instances |
+//! | `local_mirrors` | creating and removing local mirrors of remote instances |
+//! | `persistent_instances` | copying and removing persistent instances |
 //! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
 //! | `consistency` | verifying that consumers get the same instances on both sides |
-//! | `new_names` | finding new names in a long list with few reads |
+//! | `new_name_search` | finding new names in a long list with few reads |
 //! | `poll_interval` | the delay between two comparisons |
 //! | `task` | the registry sync task and its replicated per-object state |
 //!
@@ -29,17 +29,17 @@ mod address;
 mod consistency;
 mod dubbo_mapping;
 mod instance_merge;
-mod local_copies;
-mod new_names;
-mod persistent;
+mod local_mirrors;
+mod new_name_search;
+mod persistent_instances;
 mod plan;
 mod poll_interval;
-mod remote_copies;
+mod remote_mirrors;
 mod removals;
 mod service;
-mod sync_base;
+mod last_synced;
 mod task;
-mod three_way;
+mod three_way_merge;
 
 pub use crate::naming::StoredInstance as Registered;
 pub use address::{
@@ -48,21 +48,21 @@ pub use address::{
 };
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
-pub use new_names::NewNameSearch;
+pub use new_name_search::NewNameSearch;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
     WriteOperation, WriteTarget, instance_md5,
 };
 pub use poll_interval::pause_after_comparison;
-pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
+pub use remote_mirrors::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
-pub use sync_base::{RegistryId, LastSyncedEntry, matching_registries};
+pub use last_synced::{RegistryId, LastSyncedEntry, matching_registries};
 pub use task::{
     SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,
 };
-pub use three_way::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
+pub use three_way_merge::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
 
 #[cfg(test)]
 mod tests;

@@ -3,20 +3,20 @@
 //! Backups, copy operations, the audit log, webhooks and disk-full handling query this catalog instead of hard-coding
 //! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
 
-mod action;
+mod audit_action;
 mod copy_policy;
 pub mod document;
-mod manual;
-mod subject;
+mod markdown_tables;
+mod audit_subject;
 pub(crate) mod tables;
 
 use serde::{Deserialize, Serialize};
 use storage::Table;
 
-pub use action::Action;
+pub use audit_action::Action;
 pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
-pub use manual::{kinds_markdown, limits_markdown};
-pub use subject::AuditSubject;
+pub use markdown_tables::{kinds_markdown, limits_markdown};
+pub use audit_subject::AuditSubject;
 
 use crate::access;
 use crate::ai::{agent, mcp, resource};

@@ -17,7 +17,7 @@
 //! test can simulate many nodes in one loop.
 
 mod bucket;
-pub(crate) mod bugs;
+pub(crate) mod injected_bugs;
 mod changes;
 mod checker;
 mod cross_cluster;
@@ -31,15 +31,15 @@ mod local_records;
 mod memory;
 mod operator_settings;
 mod publishers;
-mod reconnecting;
+mod reconnecting_clients;
 mod record;
 mod registry;
 mod replica;
-mod replicated;
+mod replicated_state;
 mod service;
 mod service_table;
-mod stamp;
-mod synced_instances;
+mod timestamp;
+mod mirrored_instances;
 mod timer_wheel;
 mod view;
 
@@ -60,12 +60,12 @@ pub use publishers::Publisher;
 pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
 pub use replica::{Batch, BatchRejected, Delta, ReplicaRemovalProgress};
-pub use replicated::{ReplicatedNamingValue, ServiceRejection};
+pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
-pub use stamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
-pub use synced_instances::LocalInstances;
+pub use timestamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
+pub use mirrored_instances::LocalInstances;
 #[cfg(test)]
-pub(crate) use synced_instances::merge_with_mirrored_instance;
+pub(crate) use mirrored_instances::merge_with_mirrored_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

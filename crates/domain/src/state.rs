@@ -40,10 +40,10 @@ mod digest;
 mod digest_history;
 mod event;
 mod feature;
-mod history_heads;
+mod history_ranges;
 mod outcome;
 mod reader;
-mod rows;
+mod row_codec;
 
 use std::fmt;
 use std::sync::Arc;
@@ -65,13 +65,13 @@ pub use event::Event;
 pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
 pub use reader::{AuditRows, HistoryTrimEstimate, ReadError, Reader};
-pub use rows::{LAYOUT, RowError};
+pub use row_codec::{LAYOUT, RowError};
 
 use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
 use audit::AuditLogState;
 use dedup::Sessions;
-use history_heads::OrphanedHistories;
+use history_ranges::OrphanedHistories;
 use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
@@ -320,8 +320,8 @@ struct LoadedState {
 impl LoadedState {
     fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
         let level = tables
-            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?
-            .map(rows::read_feature_level)
+            .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?
+            .map(row_codec::read_feature_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
         // Checked first, because rows written at a higher level may not be readable.
@@ -332,34 +332,34 @@ impl LoadedState {
             });
         }
         let membership = tables
-            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)?
-            .map(rows::read_membership)
+            .get(row_codec::MEMBERSHIP, row_codec::SINGLETON_KEY)?
+            .map(row_codec::read_membership)
             .transpose()?;
         let sessions = LoadedState::read_sessions(tables)?;
-        let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-        let audit = audit.map(rows::audit::read_row_range).transpose()?.unwrap_or_default();
+        let audit = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
+        let audit = audit.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default();
         let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
         digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;
-        digest += LoadedState::table_digest(rows::resource::AI_RESOURCES, tables)?;
+        digest += LoadedState::table_digest(row_codec::resource::AI_RESOURCES, tables)?;
         let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
-        for table in rows::proposal::TABLES {
+        for table in row_codec::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
-                if table == rows::proposal::PROPOSALS {
-                    proposals.record_proposal(&rows::proposal::read_proposal(row)?);
-                } else if table == rows::proposal::APPROVAL_RULES {
+                if table == row_codec::proposal::PROPOSALS {
+                    proposals.record_proposal(&row_codec::proposal::read_proposal(row)?);
+                } else if table == row_codec::proposal::APPROVAL_RULES {
                     let namespace = NamespaceId::new(&String::from_utf8_lossy(&key));
-                    rules.set(namespace, rows::proposal::read_rules(&row)?);
+                    rules.set(namespace, row_codec::proposal::read_rules(&row)?);
                 }
             }
         }
         let mut locks = 0;
-        for row in tables.scan(rows::lock::LOCKS, &[]) {
+        for row in tables.scan(row_codec::lock::LOCKS, &[]) {
             let (key, row) = row?;
-            digest += Digest::of_row(rows::lock::LOCKS, &key, &row);
+            digest += Digest::of_row(row_codec::lock::LOCKS, &key, &row);
             locks += 1;
         }
         Ok(LoadedState {
@@ -387,7 +387,7 @@ impl LoadedState {
 
     fn naming_digest(tables: &Tables) -> Result<Digest, OpenError> {
         let mut digest = Digest::default();
-        for table in rows::naming::TABLES.into_iter().chain(rows::follow::TABLES) {
+        for table in row_codec::naming::TABLES.into_iter().chain(row_codec::follow::TABLES) {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
@@ -398,14 +398,14 @@ impl LoadedState {
 
     fn read_sessions(tables: &Tables) -> Result<Sessions, OpenError> {
         let mut sessions = Sessions::default();
-        for row in tables.scan(rows::SESSIONS, &[]) {
+        for row in tables.scan(row_codec::SESSIONS, &[]) {
             let (key, row) = row?;
-            let (node, session) = rows::read_session(&key, row)?;
+            let (node, session) = row_codec::read_session(&key, row)?;
             sessions.restore(node, session);
         }
-        for row in tables.scan(rows::OPERATION_OUTCOMES, &[]) {
+        for row in tables.scan(row_codec::OPERATION_OUTCOMES, &[]) {
             let (key, row) = row?;
-            let (node, outcomes) = rows::read_outcome_block(&key, row)?;
+            let (node, outcomes) = row_codec::read_outcome_block(&key, row)?;
             for (counter, outcome) in outcomes {
                 if !sessions.restore_outcome(node, counter, outcome) {
                     let why = format!("a stored command result of node {node} has no deduplication session");

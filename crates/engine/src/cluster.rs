@@ -28,7 +28,7 @@
     deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
 )]
 
-mod boots;
+mod clone_detection;
 mod calls;
 mod client;
 mod dial;
@@ -54,7 +54,7 @@ mod wire;
 
 pub use self::client::{CallError, PeerClient};
 pub use self::identity::{CallerKind, ExpectedPeer, Identity, LocalIdentity, PeerIdentity};
-pub use boots::{BootRecord, KnownBoots, boot_conflict_warning};
+pub use clone_detection::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use calls::{
     Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodeDescription,
     StatusReport,

@@ -26,11 +26,11 @@
 pub mod forward;
 mod network;
 mod node;
-mod oversized;
+mod oversized_services;
 mod record_file;
 mod response_cache;
 mod responses;
-mod rows;
+mod naming_loader;
 mod watermark;
 pub mod wire;
 
@@ -40,7 +40,7 @@ pub use node::{
     DisconnectClientsFn, Discovery, DiscoveryParams, DiscoveryStats, ReadNamingDataFn, Readiness,
     RegistryEventCallback,
 };
-pub use oversized::OVERSIZED_LIST_BYTES;
+pub use oversized_services::OVERSIZED_LIST_BYTES;
 pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};
 
 #[cfg(test)]

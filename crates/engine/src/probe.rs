@@ -17,12 +17,12 @@
 //! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
 //! readers see.
 
-mod guard;
+mod address_guard;
 mod prober;
 mod runner;
 mod schedule;
 
-pub use guard::AddressGuard;
+pub use address_guard::AddressGuard;
 pub use prober::Prober;
 pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, ProbeRunner, ProbeRunnerParams, ReportHealthChanges};
 pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};

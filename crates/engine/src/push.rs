@@ -27,7 +27,7 @@
 
 mod config;
 mod config_watcher;
-mod dirty_marks;
+mod dirty_set;
 mod fuzzy;
 mod listeners;
 mod naming;
@@ -36,14 +36,14 @@ mod outbox;
 mod pacing;
 mod patterns;
 mod renotify;
-mod running_pushes;
-mod storm;
+mod in_flight;
+mod subscription_storm;
 mod udp;
 mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
-pub use dirty_marks::{DirtySet, ItemSelection, DirtyItems};
+pub use dirty_set::{DirtySet, ItemSelection, DirtyItems};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
 pub use listeners::{WatchIndex, Slot, WATCH_BYTES, WatchedName, WatcherId};
 pub use naming::{
@@ -54,7 +54,7 @@ pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
 pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
 pub use renotify::RenotifySchedule;
-pub use running_pushes::InFlightPushes;
-pub use storm::STORM_DELAY_MAX;
+pub use in_flight::InFlightPushes;
+pub use subscription_storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
 pub use watch::ClientConfigWatches;

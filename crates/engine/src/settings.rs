@@ -10,7 +10,7 @@ mod env_file;
 mod external_auth;
 mod nacos;
 mod proxy;
-mod quotes;
+mod quoted_values;
 mod reading;
 mod service_links;
 mod sources;

@@ -12,7 +12,7 @@
 mod key_pair;
 pub mod peer;
 mod reloadable;
-mod saved_copies;
+mod fallback_copies;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -139,7 +139,7 @@ impl Tls {
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
         let kept = |name: &str, files: &[PathBuf], reason: &TlsError| {
-            let contents = saved_copies::load(&fallback_copy_path(dir?, name), files)?;
+            let contents = fallback_copies::load(&fallback_copy_path(dir?, name), files)?;
             error!("failed to load the TLS files; using the saved copy of the previous ones: {reason}");
             Some(contents)
         };
@@ -266,12 +266,12 @@ impl Tls {
 
     /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
     pub fn save_copies(&self, dir: &Path) {
-        saved_copies::store(
+        fallback_copies::store(
             &fallback_copy_path(dir, self.protocol.name()),
             &self.pair.get().contents,
         );
         if let Some(clients) = &self.clients {
-            saved_copies::store(
+            fallback_copies::store(
                 &fallback_copy_path(dir, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
@@ -280,7 +280,7 @@ impl Tls {
 
     /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
     pub fn delete_copies(dir: &Path, protocol: Protocol) {
-        saved_copies::delete(&fallback_copy_path(dir, protocol.name()));
+        fallback_copies::delete(&fallback_copy_path(dir, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.

@@ -9,10 +9,10 @@ pub mod mysql;
 pub mod notice;
 pub mod r_nacos;
 pub mod report;
-pub mod skipped;
+pub mod skipped_data;
 pub mod source;
-pub mod sync_base;
-pub mod writing;
+pub mod last_synced;
+pub mod remote_writes;
 
 #[cfg(test)]
 use watchdog as _;

@@ -9,7 +9,7 @@ use tokio::sync::mpsc::Sender;
 use crate::batcher::ImportFilter;
 use crate::item::{self, Item, Permission, Role, SkippedItem, SourceEvent, User};
 use crate::notice::Topic;
-use crate::skipped;
+use crate::skipped_data;
 use crate::source::{Result, SourceError};
 use client::{AuthListKind, Client, ClientError, ServerInfo};
 use domain::ai::resource;
@@ -81,7 +81,7 @@ pub async fn read_data_missing_from_backup(client: &mut Client, out: &Sender<Sou
         reader.report_skipped_data(&id).await?;
     }
     reader
-        .emit(SourceEvent::Skipped(skipped::skipped_cluster_data(
+        .emit(SourceEvent::Skipped(skipped_data::skipped_cluster_data(
             CopyOperation::Export,
         )))
         .await
@@ -245,7 +245,7 @@ impl ServerReader<'_> {
     async fn report_skipped_data(&mut self, namespace: &str) -> Result<()> {
         if self.is_rnacos {
             let id = item::namespace_or_public(namespace);
-            for left in skipped::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
+            for left in skipped_data::skipped_namespace_data(self.client, id, CopyOperation::Import, &[]).await? {
                 self.emit(SourceEvent::Skipped(left)).await?;
             }
         }
@@ -270,7 +270,7 @@ impl ServerReader<'_> {
 
     async fn report_unavailable_data(&mut self, about: &ServerInfo) -> Result<()> {
         if self.kind == SourceProduct::Nacos {
-            self.emit(SourceEvent::Skipped(skipped::skipped_cluster_data(
+            self.emit(SourceEvent::Skipped(skipped_data::skipped_cluster_data(
                 CopyOperation::Import,
             )))
             .await?;

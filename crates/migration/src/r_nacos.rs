@@ -13,7 +13,7 @@ mod replay;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 mod tarball;
-mod transfer;
+mod export_file;
 mod writer;
 
 pub use self::backup::fetch_backup;
@@ -21,7 +21,7 @@ pub use self::data_dir::read_data_dir;
 pub use self::file::read_file;
 pub use self::messages::read_frames;
 pub use self::records::RecordConverter;
-pub use self::transfer::{MAGIC, read_export_file};
+pub use self::export_file::{MAGIC, read_export_file};
 pub use self::writer::{ItemWriteResult, ExportFileWriter};
 
 /// Why a prompt or a skill is not exported.

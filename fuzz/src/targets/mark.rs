@@ -8,7 +8,7 @@
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
-use storage::mark::{
+use storage::checkpoint::{
     CheckpointSlots, LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, decode_slot, encode_slot,
 };
 

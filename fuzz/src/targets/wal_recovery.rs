@@ -18,7 +18,7 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
-use storage::mark::{CheckpointSlots, LogCheckpoint};
+use storage::checkpoint::{CheckpointSlots, LogCheckpoint};
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
 use crate::damage::FileCorruption;

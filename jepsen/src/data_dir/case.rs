@@ -8,7 +8,7 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{DataDirImage, FileContent, is_sst_file};
+use crate::data_dir_image::{DataDirImage, FileContent, is_sst_file};
 use crate::strace::Syscall;
 
 /// Names of stray files: one left by NFS, and one left by a user.
@@ -278,7 +278,7 @@ pub fn matches_glob(pattern: &str, name: &str) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::image::tests::build_image;
+    use crate::data_dir_image::tests::build_image;
 
     fn single_node_cases(faults: Vec<Fault>) -> Vec<FaultCase> {
         let sample_kind = SampleKind::Lone;

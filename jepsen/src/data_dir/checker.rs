@@ -17,7 +17,7 @@ use std::path::{Path, PathBuf};
 use super::case::{FaultCase, Corruption, EACCES, Fault};
 use super::sample::ExpectedResponse;
 use crate::api::{Outcome, Reply};
-use crate::image::is_quarantined_wal_tail;
+use crate::data_dir_image::is_quarantined_wal_tail;
 
 /// A message about corruption contains one of these keywords.
 const CORRUPTION_KEYWORDS: [&str; 8] = [

@@ -15,7 +15,7 @@ use super::case::{self, FaultCase, Fault};
 use super::checker::{self, InspectCommandResult, ObservedBehavior, ProcessOutcome, ServedData, StartAttempt};
 use super::sample::{ExpectedResponse, SampleDataDirs};
 use crate::api::{Client, Outcome, Reply};
-use crate::image::{self, DataDirImage, FileContent, ignore_not_found, is_sst_file};
+use crate::data_dir_image::{self, DataDirImage, FileContent, ignore_not_found, is_sst_file};
 use crate::node::{Node, POLL_INTERVAL};
 use crate::strace;
 
@@ -107,7 +107,7 @@ impl CaseRunner {
             }
         }
         self.kill_all_nodes()?;
-        seen.quarantined = image::quarantined_names(self.data_dir())?;
+        seen.quarantined = data_dir_image::quarantined_names(self.data_dir())?;
         if matches!(case.fault, Fault::Damage(..)) && case.sample_kind.is_single_node() {
             seen.lost = self.lost_files(&image)?;
         }

@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::image::{self, DataDirImage, is_wal_file, is_sst_file};
+use crate::data_dir_image::{self, DataDirImage, is_wal_file, is_sst_file};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
@@ -228,7 +228,7 @@ async fn wait_for_log_flush(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     // Keyspace 0 is the list of keyspaces, which always has tables.
     let has_entries = |path: &Path| is_sst_file(path) && !path.starts_with("keyspaces/0");
-    while image::count_files(dir, "wal", has_entries)? == 0 {
+    while data_dir_image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
             Instant::now() < deadline,
             "the log of an idle node was not flushed to an SST file"
@@ -269,7 +269,7 @@ async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Resul
             .fetch_metric("rnacos_raft_base_index")
             .await
             .is_some_and(|base| base > 0.0);
-        if is_cut && image::count_files(dir, "wal", is_wal_file)? > 1 {
+        if is_cut && data_dir_image::count_files(dir, "wal", is_wal_file)? > 1 {
             break;
         }
     }

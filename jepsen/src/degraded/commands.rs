@@ -12,7 +12,7 @@ use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{TrackedItem, to_write_outcome};
+use super::write_tracker::{TrackedItem, to_write_outcome};
 use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::Session;
 use super::testbed::Testbed;

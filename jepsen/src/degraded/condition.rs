@@ -8,7 +8,7 @@ use tokio::time::sleep;
 
 use super::repair;
 use super::testbed::Testbed;
-use crate::image::copy_directory;
+use crate::data_dir_image::copy_directory;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
 

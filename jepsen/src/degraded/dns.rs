@@ -8,7 +8,7 @@ use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
 use super::condition::ReplicaState;
-use super::ledger::{TrackedItem, to_write_outcome};
+use super::write_tracker::{TrackedItem, to_write_outcome};
 use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::Session;
 use super::testbed::DNS_PORT;

@@ -4,7 +4,7 @@ use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 
 use super::condition::ReplicaState;
-use super::ledger::TrackedItem;
+use super::write_tracker::TrackedItem;
 use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::{FORM_CONTENT_TYPE, Session};
 use super::testbed::Testbed;

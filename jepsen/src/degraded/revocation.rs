@@ -5,7 +5,7 @@ use futures_util::future::join_all;
 use loadtest::content::SeededRng;
 
 use super::http::NEW_CONTENT;
-use super::ledger::TrackedItem;
+use super::write_tracker::TrackedItem;
 use super::runner::ConditionTest;
 use super::session::{PASSWORD, Session};
 use super::testbed::Testbed;

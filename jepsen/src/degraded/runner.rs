@@ -10,9 +10,9 @@ use loadtest::content::SeededRng;
 use tokio::time::Instant;
 
 use super::condition::ReplicaState;
-use super::ledger::WriteTracker;
+use super::write_tracker::WriteTracker;
 use super::revocation::RevocationCheck;
-use super::schedules::ScheduledJobs;
+use super::scheduled_jobs::ScheduledJobs;
 use super::sdks::Applications;
 use super::session::{ADMIN, Session, retry};
 use super::testbed::{InitialData, Testbed};

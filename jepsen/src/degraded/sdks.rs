@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{TrackedItem, to_write_outcome};
+use super::write_tracker::{TrackedItem, to_write_outcome};
 use super::runner::{AVAILABILITY_TIMEOUT, NodeUnderTest, ConditionTest};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;

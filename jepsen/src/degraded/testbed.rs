@@ -15,7 +15,7 @@ use super::{DegradedCondition, DegradedPlan, repair};
 use crate::chaos::network::{Network, PartitionMethod};
 use crate::cluster::{Cluster, START_TIMEOUT};
 use crate::disk::{Disk, SmallVolume, run_to_completion};
-use crate::image::copy_directory;
+use crate::data_dir_image::copy_directory;
 use crate::node::{Node, NodeSpec};
 
 pub(super) const DNS_PORT: u16 = 5353;
@@ -50,7 +50,7 @@ impl InitialData {
             .require_success()?;
         retry(START_TIMEOUT, async || {
             anyhow::ensure!(
-                !super::schedules::list_backups(&foreign_backups)?.is_empty(),
+                !super::scheduled_jobs::list_backups(&foreign_backups)?.is_empty(),
                 "no scheduled backup was created"
             );
             Ok(())

@@ -18,8 +18,8 @@ use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
-pub use super::ledger::ListStats;
-use super::ledger::{LivenessTracker, RegistrySide};
+pub use super::liveness::ListStats;
+use super::liveness::{LivenessTracker, RegistrySide};
 use super::servers::{GROUP, RegistryClient, ServerBinary};
 use super::service_name;
 use crate::grpc::{PushHandler, SdkClient, grpc_address, parse_success};

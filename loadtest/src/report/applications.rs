@@ -4,7 +4,7 @@ use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};
 use super::tables::with_separators;
 use super::{ReportOptions, progress};
-use crate::company::{self, PhaseResults, SimulationPlan, SimulationResults};
+use crate::app_simulation::{self, PhaseResults, SimulationPlan, SimulationResults};
 use crate::peers::RunningServer;
 
 pub(super) const STARTUP_TIME: &str = "startup: time until every list is correct";
@@ -97,7 +97,7 @@ async fn run(
         connect_timeout: options.connect_timeout,
         change_timeout: options.change_timeout,
     };
-    let measured = Box::pin(company::run(&plan, Some(|node| server.kill(node)))).await?;
+    let measured = Box::pin(app_simulation::run(&plan, Some(|node| server.kill(node)))).await?;
     progress(&measured);
     Ok(measured)
 }
@@ -107,13 +107,13 @@ fn samples(phase: &PhaseResults) -> Vec<Sample<'static>> {
     let value = |value: f64| phase.right_after_s.map(|_| value);
     let (cpu, pushed) = (value(phase.cpu_s), value(phase.pushed_lists as f64));
     match phase.name {
-        company::ARRIVE => vec![
+        app_simulation::ARRIVE => vec![
             (STARTUP_TIME, "s", phase.right_after_s),
             ("startup: CPU", "s", cpu),
             ("startup: pushed lists", "", pushed),
         ],
-        company::IDLE => vec![("idle: CPU", "s", cpu), (MEMORY, "MiB", value(phase.rss_mib))],
-        company::CHANGE => vec![
+        app_simulation::IDLE => vec![("idle: CPU", "s", cpu), (MEMORY, "MiB", value(phase.rss_mib))],
+        app_simulation::CHANGE => vec![
             ("updates: CPU", "s", cpu),
             (
                 "updates: push latency, p50",

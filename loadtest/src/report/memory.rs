@@ -12,7 +12,7 @@ use super::servers::{Servers, Topology};
 use super::tables::with_separators;
 use super::{ReportOptions, operations, progress};
 use crate::capacity::{self, CapacityPlan, CapacityCase};
-use crate::naming::fill::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
+use crate::naming::bulk_registration::{BulkRegistrationPlan, RegistrationProtocol, register_and_measure};
 use crate::peers::RunningServer;
 use crate::run::{LoadPlan, Workload};
 use crate::{footprint, procfs};

@@ -6,7 +6,7 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::Log;
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::RecoveredState;
+use crate::recovered_state::RecoveredState;
 use crate::types::{EntryId, Index, LogBase, Term};
 use crate::writes::WriteTracker;
 

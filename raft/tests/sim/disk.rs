@@ -646,7 +646,7 @@ impl Disk {
     }
 
     /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
-    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boots.rs`).
+    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boot_numbers.rs`).
     pub(crate) fn restore_stale_data_dir(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;

@@ -8,8 +8,8 @@ use raft::{
 use super::bug::SimBug;
 use super::disk::SyncCompletion;
 use super::invariants::{
-    CheckResult, Violation, bounded_terms, configuration_safety, durable_promises, justified_suspicion,
-    leader_completeness, monotone_progress, quorum_durability, suspects_do_not_count,
+    CheckResult, Violation, bounded_terms, configuration_safety, durable_before_reply, no_false_data_loss,
+    leader_completeness, monotone_progress, quorum_durability, no_vote_after_data_loss,
 };
 use super::network::Envelope;
 use super::node::{Process, is_configuration};
@@ -167,7 +167,7 @@ impl World {
             )?;
         }
         if change.role == RoleKind::Leader {
-            suspects_do_not_count::check_elected_by_quorum(
+            no_vote_after_data_loss::check_elected_by_quorum(
                 roll,
                 configuration,
                 uid,
@@ -200,7 +200,7 @@ impl World {
             self.counters.losses_noticed += 1;
             let node = &mut self.nodes[at];
             node.lost_at = self.oracle.history.last_index();
-            justified_suspicion::check(node.id, &node.disk, true)?;
+            no_false_data_loss::check(node.id, &node.disk, true)?;
         }
         self.counters.truncations += u64::from(persist.truncate_from.is_some());
         self.counters.compactions += u64::from(persist.compact_to.is_some());
@@ -302,7 +302,7 @@ impl World {
         }
         if was_suspect && node.disk.mark.suspicion.is_none() {
             self.counters.suspicions_cleared += 1;
-            suspects_do_not_count::check_lost_entries_restored(
+            no_vote_after_data_loss::check_lost_entries_restored(
                 node.id,
                 &node.disk,
                 node.lost_at,
@@ -354,8 +354,8 @@ impl World {
             }
         }
         let node = &self.nodes[at];
-        durable_promises::check(node.id, to, &message, &node.disk)?;
-        suspects_do_not_count::check_outgoing_message(&message, &node.disk)?;
+        durable_before_reply::check(node.id, to, &message, &node.disk)?;
+        no_vote_after_data_loss::check_outgoing_message(&message, &node.disk)?;
         let leads = matches!(
             message.body,
             Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_) | Body::TimeoutNow | Body::Cleared(_)

@@ -13,7 +13,7 @@ use super::invariants::MemberUid;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::linearizable_reads::ClientObservations;
 use super::invariants::monotone_progress::MonotonicCounters;
-use super::invariants::suspects_do_not_count::VoteGrants;
+use super::invariants::no_vote_after_data_loss::VoteGrants;
 use super::plan::NODES_MAX;
 use super::state_machine::{Command, OpId, SESSION_WINDOW_SIZE};
 

@@ -12,8 +12,8 @@ use super::counters::Counters;
 use super::disk::Disk;
 use super::invariants::configuration_safety::Memberships;
 use super::invariants::monotone_progress::MonotonicCounters;
-use super::invariants::suspects_do_not_count::VoteGrants;
-use super::invariants::{CheckResult, deferrable_ticks, justified_suspicion};
+use super::invariants::no_vote_after_data_loss::VoteGrants;
+use super::invariants::{CheckResult, deferrable_ticks, no_false_data_loss};
 use super::network::Network;
 use super::node::{Node, Process, Proposer};
 use super::oracle::Oracle;
@@ -424,7 +424,7 @@ impl World {
         if opened.newly_suspect {
             self.counters.suspicions_raised += 1;
         }
-        justified_suspicion::check(node.id, &node.disk, opened.newly_suspect)?;
+        no_false_data_loss::check(node.id, &node.disk, opened.newly_suspect)?;
         self.oracle.history.check_loaded_state(&node.disk.machine)?;
         if node.has_intact_data() {
             for entry in &node.disk.log.entries {

@@ -21,7 +21,7 @@ use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
 use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};

@@ -18,7 +18,7 @@ use crate::grpc::guard::PermissionCheck;
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::naming::{NewInstance, ServiceName};
 use domain::access::{Action, Kind, Resource};
 use domain::model::{Endpoint, PageRequest, ServiceKey};

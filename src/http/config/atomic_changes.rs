@@ -14,7 +14,7 @@ use crate::service::Caller;
 use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use crate::service::release::Release;
 use domain::config::batch::StepPrecondition;
-use domain::config::{VersionSelector, label_terms};
+use domain::config::{VersionSelector, label_expression};
 use domain::model::{ConfigKey, Md5};
 use engine::error::{Error, Result};
 
@@ -95,7 +95,7 @@ impl ChangeJson {
         Ok(Some(NewGrayVersion {
             name,
             kind,
-            version: label_terms::required_format_version(expression),
+            version: label_expression::required_format_version(expression),
             expression,
             priority: self.gray_priority,
         }))

@@ -8,7 +8,7 @@ use crate::http::names;
 use crate::http::reply;
 use crate::http::routes::Call;
 use crate::service::config::{PublishRequest, NewGrayVersion};
-use domain::config::{LABEL_PRIORITY, label_terms};
+use domain::config::{LABEL_PRIORITY, label_expression};
 use engine::error::Result;
 
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
@@ -64,10 +64,10 @@ pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Optio
     let (Some(name), Some(expression)) = (given("grayName"), of_nacos.or(given("grayRuleExp"))) else {
         return Ok(None);
     };
-    let version = given("grayVersion").unwrap_or_else(|| label_terms::required_format_version(expression));
+    let version = given("grayVersion").unwrap_or_else(|| label_expression::required_format_version(expression));
     // Before Nacos 3.2 had rules for labels, the default gray rule type was `label`, in which a comma
     // separates pairs.
-    let is_of_nacos = of_nacos.is_some() || label_terms::check(version, expression).is_ok();
+    let is_of_nacos = of_nacos.is_some() || label_expression::check(version, expression).is_ok();
     let priority = given("grayPriority").map(|text| form::parse_numeric_param(text, "int"));
     Ok(Some(NewGrayVersion {
         name,

@@ -6,7 +6,7 @@ use serde::Serialize;
 
 use super::attributes::AttributesJson;
 use super::reading::{ConfigRenderer, headers_and_content, read};
-use super::{publishing, transfer};
+use super::{publishing, import_export};
 use crate::http::dialect::Dialect;
 use crate::http::form::DefaultNamespaceId;
 use crate::http::handler_output::{HandlerOutput, ListResponseWriter};
@@ -33,7 +33,7 @@ pub(super) static ROWS: &[Route] = rows! {
 /// GET: reads a config, unless a query parameter requests a list, the details, or the beta version.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
     if let Some(form) = names::export_format(&call.params) {
-        return transfer::export_archive(&call, form);
+        return import_export::export_archive(&call, form);
     }
     if let Some(mode) = call.params.get("search") {
         return search(&call, mode);
@@ -70,10 +70,10 @@ fn config_reply(reading: Option<ServedVersion>) -> Reply {
 /// POST: publishes a config, unless a query parameter requests an import or a clone.
 fn publish(call: Call<'_>) -> Result<HandlerOutput> {
     if call.params.get("import") == Some("true") {
-        return transfer::import(call);
+        return import_export::import(call);
     }
     if call.params.get("clone") == Some("true") {
-        return transfer::clone_configs(call);
+        return import_export::clone_configs(call);
     }
     publishing::publish(call)
 }

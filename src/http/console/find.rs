@@ -8,7 +8,7 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
-use super::lost_services::PageWithLostServices;
+use super::service_outages::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use migration::item::Item;
-use migration::sync_base::LastSyncedJson;
+use migration::last_synced::LastSyncedJson;
 
 use super::backup::ScheduledBackupsJson;
 use super::cluster::ClusterClientsJson;
@@ -11,10 +11,10 @@ use super::dependencies::{DependenciesJson, ProcessPageJson};
 use super::dns::ServiceDnsJson;
 use super::environments::{EnvironmentRowJson, EnvironmentsJson};
 use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
-use super::follow::SyncEndJson;
+use super::registry_sync::SyncEndJson;
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::lost_services::{LossJson, PageWithLostServices};
+use super::service_outages::{LossJson, PageWithLostServices};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
@@ -29,7 +29,7 @@ use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
 use crate::service::clients::request_stats::ClusterBusiestClients;
 use crate::service::cluster::members::MemberState;
-use crate::service::cluster::trends::NodeTrend;
+use crate::service::cluster::load_history::NodeTrend;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;
 use crate::service::config::preview::GrayRuleMatches;
 use crate::service::follow::finish::RemainingClient;

@@ -7,7 +7,7 @@ use raft::NodeId;
 use storage::OpenedStorage;
 
 use super::peers::PeerHandler;
-use super::{boots, feature_level};
+use super::{boot_numbers, feature_level};
 use crate::server::{Tuning, random_seed};
 use engine::cluster::{
     CallerKind, ClusterToken, Credentials, Identity, KnownBoots, Links, LocalIdentity, PeerServer, Transport,
@@ -52,7 +52,7 @@ impl PeerConnections {
         });
         let peers = PeerHandler::new(local.clone());
         let data_dir = settings.storage.dir.clone();
-        let known_boots = boots::load_boot_numbers(&data_dir)?;
+        let known_boots = boot_numbers::load_boot_numbers(&data_dir)?;
         let credentials = Credentials::new(token, CallerKind::Member, (*local.get()).clone());
         let credentials = credentials.with_known_boots(known_boots.clone());
         let transport = Transport::new(credentials.clone(), peers.clone(), network.clone());
@@ -108,7 +108,7 @@ impl PeerConnections {
     /// Persists the latest known boot number (the count of process starts) of each member after each change. Runs until
     /// its task is stopped.
     pub(crate) fn persist_boot_numbers(&self) -> impl Future<Output = ()> + Send + 'static {
-        boots::persist_on_change(self.known_boots.clone(), self.data_dir.clone())
+        boot_numbers::persist_on_change(self.known_boots.clone(), self.data_dir.clone())
     }
 
     /// The transport in the form needed by the Raft event loop.

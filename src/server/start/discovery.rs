@@ -8,7 +8,7 @@ use std::sync::Arc;
 use raft::NodeId;
 
 use crate::server::run_blocking;
-use crate::service::follow::pending::LocalChanges;
+use crate::service::follow::pending_changes::LocalChanges;
 use crate::service::naming::lost_services::LostServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;

@@ -9,10 +9,10 @@ use super::discovery;
 use crate::grpc::Connections;
 use crate::server::run_blocking;
 use crate::server::tasks::health_checks::HealthCheckRunner;
-use crate::server::tasks::{lock_expiry, naming_sweep};
+use crate::server::tasks::{lock_expiry, naming_cleanup};
 use crate::service::ai::index::McpIndex;
 use crate::service::ai::resources::AiResourceIndex;
-use crate::service::follow::pending::LocalChanges;
+use crate::service::follow::pending_changes::LocalChanges;
 use crate::service::locks::AppliedLocks;
 use crate::service::naming::lost_services::LostServices;
 use crate::service::naming::switches::SwitchStore;
@@ -146,7 +146,7 @@ impl Observers {
             handle.clone(),
             Arc::clone(&self.locks),
         ));
-        node.spawn_until_shutdown(naming_sweep::remove_unused_settings(
+        node.spawn_until_shutdown(naming_cleanup::remove_unused_settings(
             handle.clone(),
             Arc::clone(reader),
             Arc::clone(&self.discovery),

@@ -13,7 +13,7 @@ use crate::server::Tuning;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::repair;
 use crate::server::tasks::retention::RetentionTask;
-use crate::server::tasks::{backups, clock_watch, local_commands, reclaim_space, reenable};
+use crate::server::tasks::{backups, clock_watch, local_commands, reclaim_space, offline_expiry};
 use crate::service::access::Access;
 use crate::service::access::external_accounts::ExternalAuthenticator;
 use crate::service::ai::{self, AiRegistry};
@@ -36,7 +36,7 @@ use crate::service::metrics::Metrics;
 use crate::service::namespace::Namespaces;
 use crate::service::naming::ServiceRegistry;
 use crate::service::naming::health::HealthReports;
-use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::naming::subscribers::Subscribers;
 use crate::service::peer_queries::PeerQuerier;
 use crate::service::proposals::{self, Proposals};
@@ -366,7 +366,7 @@ fn start_scheduled_tasks(services: &Services, from: &ServiceBuildContext<'_>) {
     stopping.spawn_until_shutdown(
         RetentionTask::new(handle.clone(), Arc::clone(reader), clock(), settings).run(),
     );
-    stopping.spawn_until_shutdown(reenable::reenable_due_instances(
+    stopping.spawn_until_shutdown(offline_expiry::reenable_due_instances(
         handle.clone(),
         Arc::clone(reader),
         clock(),

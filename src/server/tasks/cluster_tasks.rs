@@ -8,7 +8,7 @@ use tokio::sync::watch;
 use super::log_compaction;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::removal::{self, Removal};
-use crate::server::membership::{cluster_mismatch, feature_level, readdress};
+use crate::server::membership::{cluster_mismatch, feature_level, address_change};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;
@@ -30,7 +30,7 @@ pub(crate) fn start(
         connections.transport.clone(),
         removal,
     ));
-    node.spawn_until_shutdown(readdress::announce_address(
+    node.spawn_until_shutdown(address_change::announce_address(
         handle.clone(),
         connections.transport.clone(),
         settings.cluster.node_address.clone(),

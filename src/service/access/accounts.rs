@@ -7,7 +7,7 @@ use super::Identity;
 use crate::service::base::caller::Caller;
 use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::access::{
     ADMINISTRATOR_ROLE, Account, Actions, Directory, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
     PasswordHash,

@@ -8,7 +8,7 @@ use tokio::sync::Semaphore;
 
 use super::store::{AiStore, retry_on_conflict};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::release::{Release, ReleaseResult};
 use domain::ai::resource::{
     AiResourceError, AiResourceWrite, DESCRIPTION_CHARS_MAX, Key, Kind, Resource, StoredVersion,

@@ -6,7 +6,7 @@ use std::ops::ControlFlow;
 
 use super::resources::AiResources;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::config::undo::{ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;

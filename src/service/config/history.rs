@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use domain::config::{ConfigHistoryRow, ConfigId, HistoryId};
 use domain::model::{ConfigKey, Page, PageRequest};
 use domain::state::Reader;

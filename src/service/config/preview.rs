@@ -10,7 +10,7 @@ use super::{ConfigListenerReports, Configs};
 use crate::service::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
 use domain::config::{
-    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms,
+    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_expression,
 };
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
@@ -95,7 +95,7 @@ impl Configs {
         let mut gone = self
             .state
             .deleted_configs(wanted)
-            .map_err(crate::service::base::outcome::table_read_error)?;
+            .map_err(crate::service::base::error_mapping::table_read_error)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }
@@ -141,7 +141,7 @@ impl ConfigListenerReports {
     ) -> Result<GrayRuleMatches> {
         let kind = RuleKind::from_name(kind);
         let version = match kind {
-            RuleKind::LabelTerms => label_terms::required_format_version(expression),
+            RuleKind::LabelTerms => label_expression::required_format_version(expression),
             _ => RULE_VERSION,
         };
         let rule = GrayRule {

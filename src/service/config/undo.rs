@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use super::{Configs, PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;

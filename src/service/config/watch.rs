@@ -35,7 +35,7 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
-use self::withheld::DeniedConfig;
+use self::denied_configs::DeniedConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
@@ -51,7 +51,7 @@ use engine::push::{
 };
 
 mod rust_sdk;
-mod withheld;
+mod denied_configs;
 
 pub use rust_sdk::ListenerInfo;
 

@@ -7,10 +7,10 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
 use super::keys::config_name_parts;
-use super::pending::{LocalChanges, ChangedKeySet};
+use super::pending_changes::{LocalChanges, ChangedKeySet};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
-use super::relisting::RelistDelays;
+use super::full_listing::RelistDelays;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};

@@ -19,7 +19,7 @@ use super::services::{has_sync_marker, instance_endpoint};
 use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::watch::SYNC_MARKER_SERVICE;
 use super::worker::SyncWorker;
-use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
+use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, sync_ownership};
 use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
 use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
@@ -368,6 +368,6 @@ impl SyncWorker {
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;
-        claim::release_claim(pool.primary_client()?, self.cluster_id()).await
+        sync_ownership::release_claim(pool.primary_client()?, self.cluster_id()).await
     }
 }

@@ -8,10 +8,10 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
 use super::instance_counts::ServiceInstanceCounts;
-use super::pending::{LocalChanges, ChangedKeySet};
+use super::pending_changes::{LocalChanges, ChangedKeySet};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
-use super::relisting::RelistDelays;
+use super::full_listing::RelistDelays;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::preview::{Preview, preview};
 use super::{
-    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, claim, is_same_cluster, pool, site,
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, sync_ownership, is_same_cluster, pool, site_replication,
 };
 use crate::service::base::caller::Caller;
 use client::Client;
@@ -120,7 +120,7 @@ impl RegistrySync {
     async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
         let own = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site::check_source_cluster(client, task, own).await;
+            let checked = site_replication::check_source_cluster(client, task, own).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_same_cluster(client, own).await {
@@ -129,7 +129,7 @@ impl RegistrySync {
                 task.address()
             )));
         }
-        Ok(claim::claiming_cluster(client).await?.unwrap_or_default())
+        Ok(sync_ownership::claiming_cluster(client).await?.unwrap_or_default())
     }
 
     /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
@@ -148,7 +148,7 @@ impl RegistrySync {
     async fn replace_claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
         if self.check_takeover_allowed(other, take_over)? != own {
-            claim::claim_registry(client, own).await?;
+            sync_ownership::claim_registry(client, own).await?;
         }
         Ok(own.to_owned())
     }

@@ -15,10 +15,10 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::error::Result;
-use super::pending::{LocalChanges, ChangedKeySet};
+use super::pending_changes::{LocalChanges, ChangedKeySet};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
-use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
+use super::full_listing::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
 use super::watch::{RemoteChangeWatcher, WatchableKey};
 use super::worker::SyncWorker;
 use domain::model::NamespaceId;

@@ -14,7 +14,7 @@ use tokio::task::JoinSet;
 use tokio::time::sleep;
 
 use super::error::{Result, SyncError};
-use super::pending::ChangedKeySet;
+use super::pending_changes::ChangedKeySet;
 use super::pool::{RemoteClientPool, WORKERS};
 use client::{
     ChangeNotification, Client, ClientError, ConfigName, ConnectionModule, Product, RequestSender,

@@ -7,7 +7,7 @@ use client::Attributes;
 use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_message};
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};

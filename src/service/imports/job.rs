@@ -288,7 +288,7 @@ impl ImportJob {
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
             let aliases =
-                migration::sync_base::previous_source_ids(&base, &self.progress().batcher.report.md5s);
+                migration::last_synced::previous_source_ids(&base, &self.progress().batcher.report.md5s);
             importer
                 .follow
                 .merge_last_synced_states(&aliases, registry)

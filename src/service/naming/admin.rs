@@ -12,7 +12,7 @@ use std::sync::Arc;
 use super::{ServiceRegistry, instance_kind_mismatch_error};
 use crate::service::base::bugs;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,

@@ -1,7 +1,7 @@
 //! gRPC clients of the registry. Their instances live as long as the connection, and they are notified of changes of
 //! the services that they subscribe to.
 
-mod withheld;
+mod denied_subscriptions;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -13,7 +13,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::proxied::ProxiedClients;
+use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
 use super::instance_kind_mismatch_error;
 use crate::service::base::bugs;

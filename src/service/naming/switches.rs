@@ -23,7 +23,7 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;

@@ -19,7 +19,7 @@ use super::sender::{ReceiverResponse, WebhookSender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
 use crate::service::base::failure_log::FailureLog;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;

@@ -12,7 +12,7 @@ use super::filter::WebhookEventKind;
 use crate::service::access::Access;
 use crate::service::backup::Backups;
 use crate::service::base::node::ThisNode;
-use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
 use domain::state::Feature;

@@ -10,7 +10,7 @@ use super::OpenContext;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
-use crate::finding::RecoveryFinding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
 use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};

@@ -6,7 +6,7 @@ use super::OpenContext;
 use super::log::RecoveredLog;
 use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
-use crate::finding::RecoveryFinding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::journal::{self, DatabaseKind};
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;

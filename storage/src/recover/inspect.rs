@@ -10,7 +10,7 @@ use crate::database::DatabaseScan;
 use crate::dir::{self, FormatFile, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::{self, DatabaseKind, JournalRepairs};
-use crate::mark::{CheckpointSlots, LogCheckpoint};
+use crate::checkpoint::{CheckpointSlots, LogCheckpoint};
 use crate::membership::{self, Memberships};
 use crate::snapshot::SnapshotFile;
 

@@ -4,7 +4,7 @@
 //! entire range is discarded, and no stale row reappears.
 
 use crate::error::{OpenError, StorageError};
-use crate::finding::RecoveryFinding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::table::{KEY_BYTES_MAX, Table, TablesView};
 use crate::{OpenedStorage, membership};
 

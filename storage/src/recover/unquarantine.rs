@@ -11,7 +11,7 @@ use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
 use crate::journal::DatabaseKind;
-use crate::mark::{CheckpointFile, CheckpointSlots, LogCheckpoint};
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 

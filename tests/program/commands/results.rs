@@ -1,6 +1,6 @@
 //! Commands report what actually happened, including partial results.
 
-use super::with_users::TestServer;
+use super::auth_server::TestServer;
 use support::process::output;
 
 #[test]

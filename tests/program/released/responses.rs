@@ -1,6 +1,6 @@
 //! The requests recorded against the released versions, and the comparison of their responses.
 
-mod levels;
+mod feature_levels;
 mod permissions;
 
 use serde_json::{Map, Value, json};
@@ -27,7 +27,7 @@ pub(crate) fn mismatched_responses(node: &Node, stored: &Map<String, Value>) -> 
         responses = permissions::collect_responses(node, &token, &administrator[1]);
         responses.insert("administrator".into(), administrator.clone());
     }
-    responses.extend(levels::collect_responses(node, &token, stored));
+    responses.extend(feature_levels::collect_responses(node, &token, stored));
     for RecordedRequest {
         name,
         target,

@@ -10,7 +10,7 @@ use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
-use super::checked_api::ValidatingClient;
+use super::validating_client::ValidatingClient;
 
 const BACKUP_TOKEN: &str = "0123456789abcdef0123456789abcdef";
 const CONFIG: &str = "groupName=g&dataId=a";

@@ -4,7 +4,7 @@ use proto::nacos::naming::SubscribeServiceRequest;
 use rnacos::server::Tuning;
 use serde_json::{Value, json};
 
-use super::operators::{connect_client, get, wait_for_response};
+use super::admin_queries::{connect_client, get, wait_for_response};
 use super::writers::call;
 use support::cluster::Cluster;
 use support::wait::wait_until;

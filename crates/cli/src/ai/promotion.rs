@@ -13,7 +13,7 @@ use domain::ai::version;
 use domain::config::Pattern;
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
-use migration::skipped;
+use migration::skipped_data;
 
 /// The prompts and skills that a promotion publishes in addition to the configs.
 #[derive(Default)]
@@ -80,7 +80,7 @@ impl Promotion {
         }
         if pattern.is_empty() {
             let left =
-                skipped::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
+                skipped_data::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
                     .await?;
             plan.skipped.extend(left.iter().map(ToString::to_string));
         }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use super::{config_key, full_name};
 use crate::arguments::config::ConfigName;
-use crate::hints::missing_config_message;
+use crate::typo_hints::missing_config_message;
 use crate::output::warn;
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Output};

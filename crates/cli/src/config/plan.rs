@@ -114,7 +114,7 @@ impl PublishPlan {
         }
         let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
         for (group, data_id) in firsts {
-            crate::hints::warn_of_new_group(
+            crate::typo_hints::warn_of_new_group(
                 group,
                 data_id,
                 there.keys().map(|(group, data_id)| (&**group, &**data_id)),

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use client::{AuthListKind, Client, ClientError, ServerInfo};
 use migration::item::{Permission, Role};
 use migration::report::{ItemImportResult, Outcome};
-use migration::writing;
+use migration::remote_writes;
 use serde_json::Value;
 
 /// The users, roles and permissions that the registry had when the export started.
@@ -56,7 +56,7 @@ impl Accounts {
             return Ok(ItemImportResult::new(Outcome::Refused, reason));
         }
         if !dry_run {
-            writing::add_role(client, it).await?;
+            remote_writes::add_role(client, it).await?;
         }
         self.added_roles.insert(it.role.clone());
         Ok(Outcome::Created.into())
@@ -80,7 +80,7 @@ impl Accounts {
         let resources = self.target_resource_names(&it.resource);
         for resource in resources.iter().filter(|_| !dry_run) {
             let resource = resource.clone();
-            writing::add_permission(
+            remote_writes::add_permission(
                 client,
                 &Permission {
                     resource,

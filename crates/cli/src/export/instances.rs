@@ -13,8 +13,8 @@ use domain::model::{Md5, address};
 use migration::item::{Instance, Item};
 use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{Drift, md5_of_instance};
-use migration::writing;
+use migration::last_synced::{Drift, md5_of_instance};
+use migration::remote_writes;
 
 use super::target::decide_outcome;
 
@@ -72,7 +72,7 @@ impl RegisteredInstances {
                 .deregister_persistent(it.name.key(), Address { ip, port: &port })
                 .await?;
         }
-        writing::register_persistent_instance(client, it).await?;
+        remote_writes::register_persistent_instance(client, it).await?;
         self.0.push((it.clone(), outcome));
         Ok(None)
     }
@@ -87,7 +87,7 @@ impl RegisteredInstances {
         self.wait_until_listed(client, kind, POLLS_AFTER_REGISTRATION, report)
             .await?;
         for (it, outcome) in std::mem::take(&mut self.0) {
-            match writing::override_instance(client, &it).await {
+            match remote_writes::override_instance(client, &it).await {
                 Ok(()) => self.0.push((it, outcome)),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 Err(error) => report.add(

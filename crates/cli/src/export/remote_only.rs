@@ -10,13 +10,13 @@ use migration::batcher::ImportFilter;
 use migration::item::{Item, Name, SkippedItem, SourceEvent};
 use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{sync_key_and_md5, md5_of_instance};
+use migration::last_synced::{sync_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
 use super::accounts::normalize_default_namespace;
 use super::target::remote_config_md5;
-use crate::sync_base::LastSyncedState;
+use crate::last_synced::LastSyncedState;
 
 /// The configs, instances and other items that exist in the exporting cluster.
 #[derive(Default)]

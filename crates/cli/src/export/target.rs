@@ -7,7 +7,7 @@ use super::accounts::Accounts;
 use super::instances::RegisteredInstances;
 use super::remote_only::newest_change;
 use crate::Failure;
-use crate::sync_base::LastSyncedState;
+use crate::last_synced::LastSyncedState;
 use client::{
     Attributes, Client, ClientError, ClusterSettings, Condition, GrayReleaseTarget, NewConfig, ServerInfo,
     ServiceSettings,
@@ -20,8 +20,8 @@ use migration::item::{
 };
 use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{Drift, sync_key_and_md5};
-use migration::writing;
+use migration::last_synced::{Drift, sync_key_and_md5};
+use migration::remote_writes;
 
 pub(super) struct TargetRegistry {
     pub(super) client: Client,
@@ -162,7 +162,7 @@ impl TargetRegistry {
                 done
             }
             Item::Resource(it) => {
-                match super::resources::export_version(&mut self.client, it, overwrites, dry_run).await {
+                match super::prompts_and_skills::export_version(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are granted separately from all others.
                     Err(ClientError::NotAllowed(reason)) => rejected_result(&reason),
                     done => done,
@@ -398,18 +398,18 @@ impl TargetRegistry {
                         .is_some_and(|there| !there.cluster_names.contains(name))
                 };
                 if outcome.outcome == Outcome::Equal && !dry_run && it.clusters.keys().any(is_untold) {
-                    writing::write_cluster_settings(&mut self.client, it).await?;
+                    remote_writes::write_cluster_settings(&mut self.client, it).await?;
                 }
                 return Ok(outcome);
             }
         };
         if !dry_run {
-            writing::set_service(&mut self.client, it, there.is_none()).await?;
+            remote_writes::set_service(&mut self.client, it, there.is_none()).await?;
             let mut all = it.clone();
             for name in there.iter().flat_map(|there| there.clusters.keys()) {
                 all.clusters.entry(name.clone()).or_default();
             }
-            writing::write_cluster_settings(&mut self.client, &all).await?;
+            remote_writes::write_cluster_settings(&mut self.client, &all).await?;
             if self.server_info.major_minor_version().0 == 1
                 && !all.clusters.is_empty()
                 && !self.ensure_clusters_applied(&all).await?
@@ -436,7 +436,7 @@ impl TargetRegistry {
             if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
                 return Ok(true);
             }
-            writing::write_cluster_settings(&mut self.client, it).await?;
+            remote_writes::write_cluster_settings(&mut self.client, it).await?;
         }
         Ok(false)
     }

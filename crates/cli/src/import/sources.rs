@@ -124,7 +124,7 @@ impl ImportOrigin {
         };
         let mut client = Client::new(Transport::with_route((**route).clone(), login.clone())?);
         for id in wanted.selected_namespaces() {
-            let checked = crate::hints::check_namespace(&mut client, id).await;
+            let checked = crate::typo_hints::check_namespace(&mut client, id).await;
             checked.map_err(|failure| Failure::Failed(format!("{self}: {failure}")))?;
         }
         Ok(())

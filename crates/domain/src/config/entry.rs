@@ -38,7 +38,7 @@ pub struct Entry {
     pub history: PackedHistoryRange,
 }
 
-/// The range of a config's history rows, packed into 64 bits (`state/history_heads.rs`); 0 if it is not
+/// The range of a config's history rows, packed into 64 bits (`state/history_ranges.rs`); 0 if it is not
 /// known. It is ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct PackedHistoryRange(pub u64);

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ConfigId, label_terms};
+use super::{ConfigId, label_expression};
 use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
@@ -167,7 +167,7 @@ impl GrayRule {
         }
         let is_long = self.expression.len() > EXPRESSION_MAX;
         if self.kind == RuleKind::LabelTerms {
-            label_terms::check(&self.version, &self.expression)?;
+            label_expression::check(&self.version, &self.expression)?;
             return if is_long {
                 Err(GrayError::RuleFormat)
             } else {
@@ -204,7 +204,7 @@ impl GrayRule {
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {
             RuleKind::LabelTerms => {
-                label_terms::evaluate(&self.version, &self.expression, |name| client.label(name))
+                label_expression::evaluate(&self.version, &self.expression, |name| client.label(name))
             }
             _ if !is_known => false,
             RuleKind::Beta => self
@@ -364,7 +364,7 @@ mod tests {
         assert!(!rule("env=blue,zone=b").matches(&client) && !rule("region=x").matches(&client));
         let terms = |expression: &str| GrayRule {
             kind: RuleKind::from_name("tagv2"),
-            version: label_terms::required_format_version(expression).into(),
+            version: label_expression::required_format_version(expression).into(),
             ..rule(expression)
         };
         assert!(terms("zone=b||env=green,blue&&zone=a").matches(&client));

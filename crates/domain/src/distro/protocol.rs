@@ -1,19 +1,19 @@
 //! The replication protocol between nodes, as a state machine without I/O.
 
 mod fetch;
-mod stamps;
+mod timestamps;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{Bug, is_bug_enabled};
 use crate::naming::{
     BUCKET_COUNT, Batch, BatchRejected, Digest, ReplicaRemovalProgress, Origin, RecordKey, Registry, Revision,
 };
 
 use super::message::{IncompleteRegistryStatus, Message, OriginDigest};
 use fetch::BucketFetch;
-use stamps::ServiceTimestampOutbox;
+use timestamps::ServiceTimestampOutbox;
 
 /// Maximum number of changes in a batch.
 const BATCH_CHANGES_MAX: usize = 256;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Registered;
-use super::remote_copies::without_heartbeat_settings;
+use super::remote_mirrors::without_heartbeat_settings;
 use crate::model::Endpoint;
 
 /// Number of consecutive checks that must find a difference before it is reported. A single check may see a change that

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use super::local_copies::LocalInstanceMirrors;
-use super::persistent::PersistentSyncStates;
+use super::local_mirrors::LocalInstanceMirrors;
+use super::persistent_instances::PersistentSyncStates;
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteTarget};
-use super::remote_copies::RemoteInstanceMirrors;
+use super::remote_mirrors::RemoteInstanceMirrors;
 use super::{Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::Endpoint;
 

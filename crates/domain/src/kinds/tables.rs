@@ -1,5 +1,5 @@
 //! The IDs of all tables. Each table belongs to an object kind; see `StoredKind::storage_location`.
-//! `state/rows.rs` describes their keys and rows.
+//! `state/row_codec.rs` describes their keys and rows.
 
 use storage::Table;
 

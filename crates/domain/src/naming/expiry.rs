@@ -1,6 +1,6 @@
 //! Expiry of instances, tombstones and empty services.
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};

@@ -4,13 +4,13 @@ use std::collections::BTreeSet;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::bucket_index;
 use super::expiry::TIMER_MAX_MS;
 use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer, ViewUpdater};
 use super::service::Service;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 use super::timer_wheel::TimerWheel;
 
 impl Registry {

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::record::Owner;
 use super::registry::Registry;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 use crate::model::{Endpoint, ServiceKey};
 
 /// The source that keeps an instance registered.

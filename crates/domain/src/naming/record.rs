@@ -6,7 +6,7 @@ use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
 use super::local_record_keys::RecordId;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// Initial capacity of the buffer for the digest of an instance record. Nearly all records fit.
 const DIGEST_BUFFER_BYTES: usize = 320;

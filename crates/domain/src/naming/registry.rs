@@ -11,17 +11,17 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
 use super::local_record_keys::{LocalRecordKeys, RecordId};
-use super::reconnecting::ReconnectTracker;
+use super::reconnecting_clients::ReconnectTracker;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
-use super::stamp::{Clocks, Timestamp};
+use super::timestamp::{Clocks, Timestamp};
 use super::timer_wheel::TimerWheel;
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.

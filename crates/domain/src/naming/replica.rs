@@ -10,13 +10,13 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
 use super::local_record_keys::RecordId;
 use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// The replication state of another node's instance records.
 #[derive(Debug, Default)]

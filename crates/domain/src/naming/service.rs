@@ -10,8 +10,8 @@ use super::instance::Instance;
 use super::operator_settings::OperatorSettings;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Kind;
-use super::stamp::Timestamp;
-use super::synced_instances::merge_with_mirrored_instance;
+use super::timestamp::Timestamp;
+use super::mirrored_instances::merge_with_mirrored_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::model::Endpoint;
 
 use super::service::{InstanceView, Service};
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// Selects the instances that a reader requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]

@@ -27,9 +27,9 @@ use super::dedup::DedupResult;
 use super::digest::Digest;
 use super::digest_history::DigestAtIndex;
 use super::event::Event;
-use super::history_heads::{self, HistoryRangeChange};
+use super::history_ranges::{self, HistoryRangeChange};
 use super::outcome::{InvalidCommand, Outcome};
-use super::rows::{self, HistoryRowRange, RowError};
+use super::row_codec::{self, HistoryRowRange, RowError};
 use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
 use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
@@ -256,9 +256,9 @@ impl State {
         let configuration = Configuration::decode(&entry.payload)
             .map_err(|source| ApplyError::UnknownConfiguration { index, source })?;
         pending.batch.put(
-            rows::MEMBERSHIP,
-            rows::SINGLETON_KEY,
-            rows::encode_membership(index, &configuration),
+            row_codec::MEMBERSHIP,
+            row_codec::SINGLETON_KEY,
+            row_codec::encode_membership(index, &configuration),
         );
         self.sessions.close_non_member_sessions(&configuration);
         pending.digest -= Digest::of_membership(self.membership.as_ref());
@@ -618,21 +618,21 @@ impl State {
             VersionsAfterChange::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
-                let row = rows::encode_config(&detail);
-                rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
+                let row = row_codec::encode_config(&detail);
+                row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
             VersionsAfterChange::NoFormal => {
                 after.formal = None;
-                pending.batch.delete(rows::CONFIGS, key.as_bytes());
+                pending.batch.delete(row_codec::CONFIGS, key.as_bytes());
                 pending.configs.insert(key.clone(), None);
             }
             VersionsAfterChange::Gray(variant, all) => {
                 pending.digest += Digest::of_gray_version(&variant);
                 pending.batch.put(
-                    rows::GRAY_VERSIONS,
-                    &rows::gray_key(&key, &variant.name),
-                    rows::encode_gray_version(&variant),
+                    row_codec::GRAY_VERSIONS,
+                    &row_codec::gray_key(&key, &variant.name),
+                    row_codec::encode_gray_version(&variant),
                 );
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
@@ -640,7 +640,7 @@ impl State {
             VersionsAfterChange::NoGray(name, all) => {
                 pending
                     .batch
-                    .delete(rows::GRAY_VERSIONS, &rows::gray_key(&key, &name));
+                    .delete(row_codec::GRAY_VERSIONS, &row_codec::gray_key(&key, &name));
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
@@ -668,13 +668,13 @@ impl State {
             return Ok(*head);
         }
         let kept = match formal {
-            Some(entry) => history_heads::unpack(entry.history),
+            Some(entry) => history_ranges::unpack(entry.history),
             None if self.orphans.may_contain(key) => None,
             None => Some(HistoryRowRange::default()),
         };
         let head = match kept {
             Some(head) => head,
-            None => history_heads::look_up_history_range(
+            None => history_ranges::look_up_history_range(
                 &self.tables,
                 key,
                 super::is_sole_voter(self.membership.as_ref()),
@@ -704,7 +704,7 @@ impl State {
                     changes.push(DirectoryChange::Revision(index.0));
                 }
                 for change in changes {
-                    let (table, key, row) = rows::access::encode_change(&change);
+                    let (table, key, row) = row_codec::access::encode_change(&change);
                     pending.write(table, key, row)?;
                     access.apply_change(change);
                 }
@@ -739,11 +739,11 @@ impl State {
             pending.digest += Digest::of_feature_level(level);
             self.level = level;
             let restored_ms =
-                rows::read_restore_time_ms(self.tables.get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?)?;
+                row_codec::read_restore_time_ms(self.tables.get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?)?;
             pending.batch.put(
-                rows::FEATURE_LEVEL,
-                rows::SINGLETON_KEY,
-                rows::encode_feature_level(level, restored_ms),
+                row_codec::FEATURE_LEVEL,
+                row_codec::SINGLETON_KEY,
+                row_codec::encode_feature_level(level, restored_ms),
             );
             pending
                 .done
@@ -776,13 +776,13 @@ impl State {
         let Some(point) = point else { return Ok(()) };
         for (key, HistoryRangeChange { now, .. }) in &heads {
             if now.is_empty() {
-                batch.delete(rows::HISTORY_RANGES, key.as_bytes());
+                batch.delete(row_codec::HISTORY_RANGES, key.as_bytes());
             } else {
-                rows::put(
+                row_codec::put(
                     &mut batch,
-                    rows::HISTORY_RANGES,
+                    row_codec::HISTORY_RANGES,
                     key.as_bytes(),
-                    &rows::encode_history_row_range(*now),
+                    &row_codec::encode_history_row_range(*now),
                 );
             }
         }
@@ -821,7 +821,7 @@ impl State {
         configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
     ) {
         for (key, change) in heads {
-            let mark = history_heads::pack(change.now);
+            let mark = history_ranges::pack(change.now);
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
@@ -843,9 +843,9 @@ impl State {
         for node in changes.sessions {
             if let Some(session) = self.sessions.get(node) {
                 batch.put(
-                    rows::SESSIONS,
-                    &rows::session_key(node),
-                    rows::encode_session(session),
+                    row_codec::SESSIONS,
+                    &row_codec::session_key(node),
+                    row_codec::encode_session(session),
                 );
             }
         }
@@ -853,15 +853,15 @@ impl State {
             let outcomes = self
                 .sessions
                 .get(node)
-                .and_then(|session| rows::encode_outcome_block(session.outcomes_in_block(block)));
+                .and_then(|session| row_codec::encode_outcome_block(session.outcomes_in_block(block)));
             match outcomes {
-                Some(row) => rows::put(
+                Some(row) => row_codec::put(
                     batch,
-                    rows::OPERATION_OUTCOMES,
-                    &rows::outcome_block_key(node, block),
+                    row_codec::OPERATION_OUTCOMES,
+                    &row_codec::outcome_block_key(node, block),
                     &row,
                 ),
-                None => batch.delete(rows::OPERATION_OUTCOMES, &rows::outcome_block_key(node, block)),
+                None => batch.delete(row_codec::OPERATION_OUTCOMES, &row_codec::outcome_block_key(node, block)),
             }
         }
     }
@@ -906,15 +906,15 @@ fn append_history(
     } else {
         epoch_day(written_ms).max(head.day)
     };
-    let history_key = rows::history_key(key, head.next);
-    rows::put(
+    let history_key = row_codec::history_key(key, head.next);
+    row_codec::put(
         batch,
-        rows::HISTORY,
+        row_codec::HISTORY,
         &history_key,
-        &rows::encode_history_row(row, day, is_own),
+        &row_codec::encode_history_row(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
-        batch.put(rows::HISTORY_DAYS, &rows::history_day_key(day, key), []);
+        batch.put(row_codec::HISTORY_DAYS, &row_codec::history_day_key(day, key), []);
     }
     head.day = day;
     head.next += 1;
@@ -922,7 +922,7 @@ fn append_history(
         if head.len() <= u64::from(authorship.history_max) {
             break;
         }
-        batch.delete(rows::HISTORY, &rows::history_key(key, head.oldest));
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(key, head.oldest));
         head.oldest += 1;
     }
     *head = head.reset_if_empty();

@@ -8,7 +8,7 @@ use storage::TablesBatch;
 
 use super::command::{Author, Command, NamingCommand};
 use super::outcome::Outcome;
-use super::rows;
+use super::row_codec;
 use crate::access::{DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
 use crate::ai::resource::AiResourceWrite;
@@ -110,12 +110,12 @@ impl AuditLogState {
 
     /// Adds the newest row and removes the oldest ones beyond [`ROWS_MAX`].
     pub(super) fn append(&mut self, batch: &mut TablesBatch, record: Record) {
-        let key = rows::audit::key(self.head.next);
-        rows::put(
+        let key = row_codec::audit::key(self.head.next);
+        row_codec::put(
             batch,
-            rows::audit::AUDIT,
+            row_codec::audit::AUDIT,
             &key,
-            &rows::audit::encode_record(record),
+            &row_codec::audit::encode_record(record),
         );
         self.head.next += 1;
         while self.head.next - self.head.oldest > ROWS_MAX {
@@ -124,7 +124,7 @@ impl AuditLogState {
     }
 
     pub(super) fn remove_oldest(&mut self, batch: &mut TablesBatch) {
-        batch.delete(rows::audit::AUDIT, &rows::audit::key(self.head.oldest));
+        batch.delete(row_codec::audit::AUDIT, &row_codec::audit::key(self.head.oldest));
         self.head.oldest += 1;
     }
 
@@ -132,9 +132,9 @@ impl AuditLogState {
     pub(super) fn store_row_range(&mut self, batch: &mut TablesBatch) {
         if self.head != self.stored {
             batch.put(
-                rows::audit::HEAD,
-                rows::SINGLETON_KEY,
-                rows::audit::encode_row_range(self.head),
+                row_codec::audit::HEAD,
+                row_codec::SINGLETON_KEY,
+                row_codec::audit::encode_row_range(self.head),
             );
             self.stored = self.head;
         }

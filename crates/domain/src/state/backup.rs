@@ -16,7 +16,7 @@ use storage::backup::Row;
 
 use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
-use super::rows::{self, RowError, access, audit, follow, naming, proposal};
+use super::row_codec::{self, RowError, access, audit, follow, naming, proposal};
 use crate::access::DirectoryChange;
 use crate::config::{ConfigHistoryRow, EntryWithAuthor, Gray};
 use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
@@ -71,9 +71,9 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn restore_time_ms(&self) -> Result<u64, ReadError> {
-        Ok(rows::read_restore_time_ms(
+        Ok(row_codec::read_restore_time_ms(
             self.view_of_tables()?
-                .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?,
+                .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?,
         )?)
     }
 
@@ -90,16 +90,16 @@ impl Reader {
     ) -> io::Result<()> {
         let view = self.view_of_tables().map_err(io::Error::other)?;
         let membership = view
-            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)
+            .get(row_codec::MEMBERSHIP, row_codec::SINGLETON_KEY)
             .map_err(io::Error::other)?;
         let configuration = match membership {
-            Some(row) => rows::read_membership(row).map_err(io::Error::other)?.1,
+            Some(row) => row_codec::read_membership(row).map_err(io::Error::other)?.1,
             None => return Err(io::Error::other("this node has no data yet")),
         };
         let level = view
-            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)
+            .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)
             .map_err(io::Error::other)?;
-        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_feature_level);
+        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), row_codec::read_feature_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
             out,
@@ -150,7 +150,7 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
         (SecretRedaction::None, _) => Some(row),
         (SecretRedaction::Part(_), access::USERS) => Some(access::strip_password(row)?),
         (SecretRedaction::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
-        (SecretRedaction::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
+        (SecretRedaction::Part(_), row_codec::HISTORY) => Some(row_codec::history_without_credentials(row)?),
         (SecretRedaction::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
         // The other tables of these object kinds contain no secrets.
         (
@@ -158,8 +158,8 @@ fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<B
             proposal::CREDENTIAL_INDEXES
             | follow::SYNC_RECORDS
             | follow::MIRRORED_INSTANCES
-            | rows::HISTORY_RANGES
-            | rows::HISTORY_DAYS
+            | row_codec::HISTORY_RANGES
+            | row_codec::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
         // If no arm above strips the secret, omit the row so that the secret cannot leak.
@@ -179,12 +179,12 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 /// the restore.
 pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
-        (rows::FEATURE_LEVEL, _, row) => match rows::read_feature_level(row.clone()) {
-            Ok(level) => rows::encode_feature_level(level, now_ms),
+        (row_codec::FEATURE_LEVEL, _, row) => match row_codec::read_feature_level(row.clone()) {
+            Ok(level) => row_codec::encode_feature_level(level, now_ms),
             // Keep an invalid row unchanged: the node then fails at startup and reports the error.
             Err(_) => row.clone(),
         },
-        (rows::MEMBERSHIP, ..) => rows::encode_membership(point.id.index, configuration),
+        (row_codec::MEMBERSHIP, ..) => row_codec::encode_membership(point.id.index, configuration),
         (follow::SYNC_TASK, _, row) => follow::pause_sync_for_restore(row),
         (naming::SWITCHES, key, row)
             if StoredKind::from_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
@@ -202,19 +202,19 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
 /// This version cannot decode the row.
 pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
-        rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAY_VERSIONS => BackupRow::Gray(Box::new(rows::read_gray_version(&key, value)?)),
-        rows::HISTORY => {
-            let rows::StoredHistoryRow { row, content_follows } =
-                rows::read_history(&rows::read_history_config_key(&key)?, value)?;
+        row_codec::CONFIGS => BackupRow::Config(Box::new(row_codec::read_config(&key, value)?)),
+        row_codec::GRAY_VERSIONS => BackupRow::Gray(Box::new(row_codec::read_gray_version(&key, value)?)),
+        row_codec::HISTORY => {
+            let row_codec::StoredHistoryRow { row, content_follows } =
+                row_codec::read_history(&row_codec::read_history_config_key(&key)?, value)?;
             BackupRow::History {
                 row: Box::new(row),
                 content_follows,
             }
         }
-        rows::NAMESPACES => {
+        row_codec::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
-            BackupRow::Namespace(id, rows::read_namespace(value)?)
+            BackupRow::Namespace(id, row_codec::read_namespace(value)?)
         }
         naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {

@@ -24,7 +24,7 @@ use raft::{Configuration, Index};
 use storage::Table;
 use xxhash_rust::xxh3::xxh3_128;
 
-use super::rows;
+use super::row_codec;
 use crate::config::{Entry, Gray};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
@@ -58,7 +58,7 @@ impl Digest {
     }
 
     pub(super) fn of_config(entry: &Entry) -> Digest {
-        let mut fields = FieldEncoder::for_table(rows::CONFIGS)
+        let mut fields = FieldEncoder::for_table(row_codec::CONFIGS)
             .append_bytes(entry.key.as_bytes())
             .append_u64(entry.id.0)
             .append_bytes(entry.md5.as_bytes())
@@ -74,7 +74,7 @@ impl Digest {
     }
 
     pub(super) fn of_gray_version(gray: &Gray) -> Digest {
-        FieldEncoder::for_table(rows::GRAY_VERSIONS)
+        FieldEncoder::for_table(row_codec::GRAY_VERSIONS)
             .append_bytes(gray.key.as_bytes())
             .append_str(&gray.name)
             .append_u64(gray.id.0)
@@ -94,7 +94,7 @@ impl Digest {
     }
 
     pub(super) fn of_namespace(id: &NamespaceId, namespace: &Namespace) -> Digest {
-        FieldEncoder::for_table(rows::NAMESPACES)
+        FieldEncoder::for_table(row_codec::NAMESPACES)
             .append_str(id.as_str())
             .append_str(&namespace.name)
             .append_str(&namespace.description)
@@ -107,15 +107,15 @@ impl Digest {
     pub(super) fn of_membership(membership: Option<&(Index, Configuration)>) -> Digest {
         membership.map_or_else(Digest::default, |(index, configuration)| {
             Digest::of_row(
-                rows::MEMBERSHIP,
-                rows::SINGLETON_KEY,
-                &rows::encode_membership(*index, configuration),
+                row_codec::MEMBERSHIP,
+                row_codec::SINGLETON_KEY,
+                &row_codec::encode_membership(*index, configuration),
             )
         })
     }
 
     pub(super) fn of_feature_level(level: u32) -> Digest {
-        FieldEncoder::for_table(rows::FEATURE_LEVEL)
+        FieldEncoder::for_table(row_codec::FEATURE_LEVEL)
             .append_u64(level.into())
             .hash()
     }

@@ -29,8 +29,8 @@ use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier}
 use super::OpenError;
 use super::digest::Digest;
 use super::digest_history::{DigestHistory, DigestAtIndex};
-use super::history_heads::{self, OrphanedHistories};
-use super::rows::{self, HistoryRowRange, RowError, StoredHistoryRow};
+use super::history_ranges::{self, OrphanedHistories};
+use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
     Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, HistoryId, Query,
@@ -247,9 +247,9 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn config_with_author(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
-        let row = self.tables.get(rows::CONFIGS, key.as_bytes())?;
+        let row = self.tables.get(row_codec::CONFIGS, key.as_bytes())?;
         self.check_not_reloading(
-            row.map(|row| rows::read_config(key.as_bytes(), row))
+            row.map(|row| row_codec::read_config(key.as_bytes(), row))
                 .transpose()?,
         )
     }
@@ -285,13 +285,13 @@ impl Reader {
     ) -> Result<Vec<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
-        for head in tables.scan(rows::HISTORY_RANGES, &[]) {
+        for head in tables.scan(row_codec::HISTORY_RANGES, &[]) {
             let (key, head) = head?;
             let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if self.get(&key).is_some() || !wanted(&key) {
                 continue;
             }
-            let head = rows::read_history_row_range(head)?;
+            let head = row_codec::read_history_row_range(head)?;
             if head.oldest < head.next {
                 found.extend(read_history_row(&tables, &key, head, head.next - 1)?);
             }
@@ -491,22 +491,22 @@ impl InMemoryState {
         let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
-        for row in tables.scan(rows::CONFIGS, &[]) {
+        for row in tables.scan(row_codec::CONFIGS, &[]) {
             let (key, row) = row?;
-            let entry = rows::read_config(&key, row)?.entry;
+            let entry = row_codec::read_config(&key, row)?.entry;
             digest += Digest::of_config(&entry);
             entries.push(Arc::new(entry));
         }
-        let orphans = history_heads::load(tables, &mut entries, is_lone)?;
+        let orphans = history_ranges::load(tables, &mut entries, is_lone)?;
         // Sort in index order, so that insertion moves no entries.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));
         }
         let mut grays: HashMap<ConfigKey, Vec<Arc<Gray>>> = HashMap::new();
-        for row in tables.scan(rows::GRAY_VERSIONS, &[]) {
+        for row in tables.scan(row_codec::GRAY_VERSIONS, &[]) {
             let (key, row) = row?;
-            let gray = rows::read_gray_version(&key, row)?;
+            let gray = row_codec::read_gray_version(&key, row)?;
             digest += Digest::of_gray_version(&gray);
             grays.entry(gray.key.clone()).or_default().push(Arc::new(gray));
         }
@@ -514,31 +514,31 @@ impl InMemoryState {
             store.publish_gray_versions(&key, GrayVersions::new(variants));
         }
         let mut namespaces = Namespaces::default();
-        for row in tables.scan(rows::NAMESPACES, &[]) {
+        for row in tables.scan(row_codec::NAMESPACES, &[]) {
             let (key, row) = row?;
             let malformed = |_cause| RowError {
                 table: "namespaces",
                 why: "malformed row key".into(),
             };
             let id = NamespaceId::new(std::str::from_utf8(&key).map_err(malformed)?);
-            let namespace = rows::read_namespace(row)?;
+            let namespace = row_codec::read_namespace(row)?;
             digest += Digest::of_namespace(&id, &namespace);
             namespaces.restore(id, namespace);
         }
         let mut access = Directory::default();
-        for table in rows::access::TABLES {
+        for table in row_codec::access::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
-                access.apply_change(rows::access::read(table, &key, row)?);
+                access.apply_change(row_codec::access::read(table, &key, row)?);
             }
         }
-        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::sync_task_key())?;
-        let followed = followed.map(rows::follow::read_sync_task).transpose()?;
+        let followed = tables.get(row_codec::follow::SYNC_TASK, &row_codec::follow::sync_task_key())?;
+        let followed = followed.map(row_codec::follow::read_sync_task).transpose()?;
         let mut documents = Documents::default();
-        for row in tables.scan(rows::naming::SWITCHES, &[]) {
+        for row in tables.scan(row_codec::naming::SWITCHES, &[]) {
             let (key, row) = row?;
-            let (name, text) = rows::naming::read_switch(&key, row)?;
+            let (name, text) = row_codec::naming::read_switch(&key, row)?;
             documents.set(&name, &text);
         }
         let view = InMemoryState {
@@ -553,8 +553,8 @@ impl InMemoryState {
 }
 
 fn read_history_row_range(tables: &TablesView, key: &ConfigKey) -> Result<HistoryRowRange, ReadError> {
-    let row = tables.get(rows::HISTORY_RANGES, key.as_bytes())?;
-    Ok(row.map(rows::read_history_row_range).transpose()?.unwrap_or_default())
+    let row = tables.get(row_codec::HISTORY_RANGES, key.as_bytes())?;
+    Ok(row.map(row_codec::read_history_row_range).transpose()?.unwrap_or_default())
 }
 
 /// Reads a history row; `None` if the row or its content was lost to corruption.
@@ -580,14 +580,14 @@ fn read_history_rows<'a>(
     sequences: impl Iterator<Item = u64> + 'a,
 ) -> impl Iterator<Item = Result<(u64, StoredHistoryRow), ReadError>> + 'a {
     let read = |sequence| -> Result<_, ReadError> {
-        let row = tables.get(rows::HISTORY, &rows::history_key(key, sequence))?;
-        let stored = row.map(|row| rows::read_history(key, row)).transpose()?;
+        let row = tables.get(row_codec::HISTORY, &row_codec::history_key(key, sequence))?;
+        let stored = row.map(|row| row_codec::read_history(key, row)).transpose()?;
         Ok(stored.map(|stored| (sequence, stored)))
     };
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// Returns a history row with its content, which may be stored in a later row; see [`rows::encode_history_row`]. `None` if the
+/// Returns a history row with its content, which may be stored in a later row; see [`row_codec::encode_history_row`]. `None` if the
 /// content is lost.
 fn resolve_history_content(
     tables: &TablesView,
@@ -617,9 +617,9 @@ fn next_stable_content(
             return Ok(Some((row.md5, row.content)));
         }
     }
-    let row = tables.get(rows::CONFIGS, key.as_bytes())?;
+    let row = tables.get(row_codec::CONFIGS, key.as_bytes())?;
     let config = row
-        .map(|row| rows::read_config(key.as_bytes(), row))
+        .map(|row| row_codec::read_config(key.as_bytes(), row))
         .transpose()?;
     Ok(config.map(|config| (config.entry.md5, config.entry.content)))
 }

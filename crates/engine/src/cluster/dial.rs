@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::rustls;
 
-use super::boots::KnownBoots;
+use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT, WINDOW_BYTES};

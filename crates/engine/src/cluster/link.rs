@@ -35,7 +35,7 @@
 
 mod frame_queue;
 mod frames;
-mod links;
+mod manager;
 mod outbound;
 
 use std::fmt;
@@ -47,8 +47,8 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 use super::limits::{DISTRO_QUEUE_BYTES, FORWARD_QUEUE_BYTES};
 use frame_queue::FrameQueue;
-pub(super) use links::LinkManager;
-pub use links::{LinkCounts, LinkStatus, Links};
+pub(super) use manager::LinkManager;
+pub use manager::{LinkCounts, LinkStatus, Links};
 
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
 pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";

@@ -25,7 +25,7 @@ use tokio::sync::{Mutex as AsyncMutex, watch};
 use tokio::time::timeout;
 use tracing::{debug, info, warn};
 
-use super::boots::{KnownBoots, LIVENESS_PING_TIMEOUT};
+use super::clone_detection::{KnownBoots, LIVENESS_PING_TIMEOUT};
 use super::calls::{Call, CallDecodeError, CallRejectionReason, CallReply};
 use super::handshake::{self, Frame, HandshakeResult};
 use super::identity::{CallerKind, ExpectedPeer, LocalIdentity, PeerIdentity};

@@ -1,8 +1,8 @@
 //! Tests with several nodes over loopback sockets. Instead of sleeping, they wait up to [`support::TEST_TIMEOUT`] for the
 //! other side to reach the expected state.
 
-mod boots;
-mod hostile;
+mod clone_detection;
+mod malicious_peers;
 mod links;
 mod messages;
 mod rejections;

@@ -15,7 +15,7 @@ use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, R
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
 use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
-use super::rows::{NamingLoadState, NamingDataLoader};
+use super::naming_loader::{NamingLoadState, NamingDataLoader};
 use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proto::nacos::naming as wire;
 
-use super::oversized::OversizedServices;
+use super::oversized_services::OversizedServices;
 use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};

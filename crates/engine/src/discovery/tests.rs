@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
 use std::time::Duration;
 
-use super::rows::{NamingLoadState, NamingDataLoader};
+use super::naming_loader::{NamingLoadState, NamingDataLoader};
 use super::*;
 use crate::error::Error;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};

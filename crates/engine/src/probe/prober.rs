@@ -10,7 +10,7 @@ use tokio::net::TcpStream;
 use tokio::sync::Semaphore;
 use tokio::time::timeout;
 
-use super::guard::AddressGuard;
+use super::address_guard::AddressGuard;
 use super::schedule::{CheckFailure, Probe, ProbeResult};
 use crate::clock;
 use domain::naming::{Checker, HttpCheck};

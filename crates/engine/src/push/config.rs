@@ -401,7 +401,7 @@ mod tests {
 
     use raft::Index;
 
-    use super::super::dirty_marks::ItemSelection;
+    use super::super::dirty_set::ItemSelection;
     use super::super::listeners::Slot;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};

@@ -5,7 +5,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
-use super::dirty_marks::{DirtySet, DirtyItems};
+use super::dirty_set::{DirtySet, DirtyItems};
 use super::listeners::Slot;
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;

@@ -13,11 +13,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
-use super::dirty_marks::DirtySet;
+use super::dirty_set::DirtySet;
 use super::fuzzy::FuzzyPush;
 use super::listeners::{WatchIndex, Slot, WatcherId};
 use super::pacing::{PushPacer, coalescing_window};
-use super::storm::SubscriptionStormDetector;
+use super::subscription_storm::SubscriptionStormDetector;
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::metrics::NamingPushMetrics as Counters;

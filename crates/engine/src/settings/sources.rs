@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::quotes::ExistingData;
+use super::quoted_values::ExistingData;
 use super::table::{SETTINGS, UNSUPPORTED_VARIABLES, find};
 use super::{env_file, service_links, value};
 

@@ -15,7 +15,7 @@ use tokio_rustls::rustls::sign::CertifiedKey;
 use tokio_rustls::rustls::{self, RootCertStore};
 use x509_cert::der::Decode;
 
-use super::saved_copies::NamedFileContent;
+use super::fallback_copies::NamedFileContent;
 use crate::clock::Validity;
 
 /// Maximum size of a PEM file. A complete system CA bundle is about 250 KiB.

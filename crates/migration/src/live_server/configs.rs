@@ -5,7 +5,7 @@ use client::{ClientError, is_cipher_data_id};
 use super::{ServerReader, SourceProduct};
 use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
-use crate::skipped;
+use crate::skipped_data;
 use crate::source::Result;
 
 /// Number of attempts to read an encrypted config that is being changed.
@@ -22,7 +22,7 @@ impl ServerReader<'_> {
             return Ok(());
         }
         let id = item::namespace_or_public(namespace);
-        let counts = skipped::namespace_counts(self.client, id).await?;
+        let counts = skipped_data::namespace_counts(self.client, id).await?;
         let all = counts.and_then(|counts| counts.get("variant").copied());
         match all.unwrap_or(0).saturating_sub(variants) {
             0 => Ok(()),

@@ -5,7 +5,7 @@ use std::io::{BufRead as _, BufReader};
 use std::path::Path;
 
 use super::tarball::{self, read_tarball};
-use super::transfer::{MAGIC, read_export_file};
+use super::export_file::{MAGIC, read_export_file};
 use crate::source::{ItemCallback, Result, SourceError};
 
 /// The first bytes of an SQLite file.

@@ -9,7 +9,7 @@ use super::grants::Grants;
 use super::messages::{
     Config, Instance, Namespace, TableName, ExportFileHeader, ExportFileRecord, User, VERSIONS_MAX, Version,
 };
-use super::transfer::MAGIC;
+use super::export_file::MAGIC;
 use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
@@ -282,7 +282,7 @@ fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::r_nacos::transfer::read_export_file;
+    use crate::r_nacos::export_file::read_export_file;
 
     #[test]
     fn namespace_is_written_after_its_contents() {

@@ -3,7 +3,7 @@
 
 use raft::{Configuration, Term};
 
-use super::suspects_do_not_count::VoteGrants;
+use super::no_vote_after_data_loss::VoteGrants;
 use super::{CheckResult, MemberRegistry, MemberUid, Violation};
 
 /// Checks that a pre-vote or a leadership transfer justifies a campaign in `term`. `asked` is the term that results

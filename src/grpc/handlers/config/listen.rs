@@ -20,7 +20,7 @@ use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::clients::Clients;
 use crate::service::config::ServedVersion;
 use crate::service::config::listen::ListenedConfig;

@@ -18,7 +18,7 @@ use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
 use crate::service::clients::Clients;
 use crate::service::naming::client::{NamingClient, NamingClientInfo};
-use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::naming::watch::NamingPusher;
 use engine::shared_json::SharedJson;
 

@@ -8,7 +8,7 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::*;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{Filter, Instance, Origin, Registry, TimestampClock};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{Bug, is_bug_enabled};
 use crate::naming::{BucketPage, Origin, RecordKey, Registry, Revision};
 
 use super::{Distro, VERIFY_INTERVAL_MS};

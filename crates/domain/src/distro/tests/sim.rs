@@ -17,7 +17,7 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::bugs::{Bug, set_enabled_bug};
+use crate::naming::injected_bugs::{Bug, set_enabled_bug};
 use crate::naming::{
     Batch, Clocks, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryEvent,
     Revision, Timestamp, TimestampClock,

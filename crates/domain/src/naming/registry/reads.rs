@@ -7,7 +7,7 @@ use crate::model::{Endpoint, ServiceKey};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
-use super::super::stamp::{LogicalTimes, Timestamp};
+use super::super::timestamp::{LogicalTimes, Timestamp};
 use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{Kind, Registry};
 

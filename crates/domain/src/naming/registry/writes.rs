@@ -2,11 +2,11 @@
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::bugs::{Bug, is_bug_enabled};
+use super::super::injected_bugs::{Bug, is_bug_enabled};
 use super::super::operator_settings::OperatorSettings;
 use super::super::record::{Owner, Record, RecordBody};
 use super::super::service::{Entry, Service};
-use super::super::stamp::{Timestamp, TimestampClock};
+use super::super::timestamp::{Timestamp, TimestampClock};
 use super::service_index::ServiceIndex;
 use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
 

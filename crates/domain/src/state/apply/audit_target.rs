@@ -6,7 +6,7 @@ use crate::follow::SyncEdit;
 use crate::kinds::StoredKind;
 use crate::state::audit::{Record, describe_client_limit, webhook_name};
 use crate::state::command::{Author, Command, NamingCommand};
-use crate::state::rows::{follow, naming, resource};
+use crate::state::row_codec::{follow, naming, resource};
 
 /// Looks up the audit target in the state if the command does not contain it: a webhook or limit that is
 /// removed, or the synced registry. Must be called before the command is executed, because a removed object

@@ -11,7 +11,7 @@ use crate::naming::ReplicatedNamingValue;
 use crate::state::Feature;
 use crate::state::State;
 use crate::state::outcome::Outcome;
-use crate::state::rows::{follow as rows, naming};
+use crate::state::row_codec::{follow as rows, naming};
 
 impl State {
     pub(super) fn apply_sync_edit(

@@ -8,7 +8,7 @@ use super::{ApplyError, PendingChanges};
 use crate::lock::{LOCKS_MAX, Lock, LockEdit, LockKey, LockOutcome, LockRejection};
 use crate::state::State;
 use crate::state::event::Event;
-use crate::state::rows::lock as rows;
+use crate::state::row_codec::lock as rows;
 
 impl State {
     pub(super) fn edit_lock(

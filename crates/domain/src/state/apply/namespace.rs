@@ -8,7 +8,7 @@ use crate::namespace::{NamespaceError, Namespaces};
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::{State, rows};
+use crate::state::{State, row_codec};
 
 impl State {
     /// Creates, renames or deletes a namespace and writes the result.
@@ -31,10 +31,10 @@ impl State {
         pending.digest += digest(namespaces).unwrap_or_default();
         match namespaces.get(id) {
             Some(row) => {
-                let row = rows::encode_namespace(row);
-                pending.batch.put(rows::NAMESPACES, id.as_str().as_bytes(), row);
+                let row = row_codec::encode_namespace(row);
+                pending.batch.put(row_codec::NAMESPACES, id.as_str().as_bytes(), row);
             }
-            None => pending.batch.delete(rows::NAMESPACES, id.as_str().as_bytes()),
+            None => pending.batch.delete(row_codec::NAMESPACES, id.as_str().as_bytes()),
         }
         let id = id.clone();
         pending.done.events.push(Event::NamespaceChanged { id, index });

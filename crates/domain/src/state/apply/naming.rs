@@ -20,7 +20,7 @@ use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::rows::naming as rows;
+use crate::state::row_codec::naming as rows;
 use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
 /// Naming rows that the current range of log entries has written but not yet committed, or has read, so that each row

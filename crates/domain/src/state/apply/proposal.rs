@@ -16,7 +16,7 @@ use crate::proposal::{
 };
 use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
 use crate::state::outcome::Outcome;
-use crate::state::rows::proposal as rows;
+use crate::state::row_codec::proposal as rows;
 use crate::state::{Feature, State, audit};
 
 /// Whether a change is allowed without an approved proposal.

@@ -9,7 +9,7 @@ use crate::ai::resource::{AiResourceWrite, Resource};
 use crate::state::State;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::rows::resource as rows;
+use crate::state::row_codec::resource as rows;
 
 impl State {
     /// Stores a prompt or skill, unless it has changed since the proposer read it. The proposer enforces the

@@ -3,7 +3,7 @@
 use super::{ApplyError, PendingChanges, epoch_day};
 use crate::model::ConfigKey;
 use crate::state::outcome::Outcome;
-use crate::state::{HistoryRetentionBoundary, State, TRIM_ROWS_MAX, is_sole_voter, rows};
+use crate::state::{HistoryRetentionBoundary, State, TRIM_ROWS_MAX, is_sole_voter, row_codec};
 
 /// The key at which the next trim starts scanning the by-day index of the config history. Without this
 /// cursor, each trim would scan the tombstones of all earlier trims.
@@ -68,9 +68,9 @@ impl State {
         // A day without history rows also counts towards the per-command work limit.
         let (mut rows, mut steps, mut more) = (0, 0, false);
         let (from, end) = (self.trim_from.0.clone(), end_day.to_be_bytes());
-        for day_row in self.tables.view().scan_range(rows::HISTORY_DAYS, &from..&end) {
+        for day_row in self.tables.view().scan_range(row_codec::HISTORY_DAYS, &from..&end) {
             let (day_key, _) = day_row?;
-            let (_, key) = rows::read_history_day_key(&day_key)?;
+            let (_, key) = row_codec::read_history_day_key(&day_key)?;
             self.trim_from.0 = day_key.to_vec();
             if steps >= steps_max {
                 more = true;
@@ -88,12 +88,12 @@ impl State {
                     let day = retained.day.max(end_day);
                     pending
                         .batch
-                        .put(rows::HISTORY_DAYS, &rows::history_day_key(day, &key), []);
+                        .put(row_codec::HISTORY_DAYS, &row_codec::history_day_key(day, &key), []);
                     break;
                 }
                 pending
                     .batch
-                    .delete(rows::HISTORY, &rows::history_key(&key, head.oldest));
+                    .delete(row_codec::HISTORY, &row_codec::history_key(&key, head.oldest));
                 head.oldest += 1;
                 (rows, steps) = (rows + 1, steps + 1);
             }
@@ -104,7 +104,7 @@ impl State {
                 more = true;
                 break;
             }
-            pending.batch.delete(rows::HISTORY_DAYS, &day_key);
+            pending.batch.delete(row_codec::HISTORY_DAYS, &day_key);
             steps += 1;
         }
         Ok(Outcome::HistoryTrimmed { rows, more })
@@ -120,8 +120,8 @@ impl State {
         let mut rows = 0;
         let head = self.audit.row_range();
         for number in head.oldest..head.next {
-            let row = self.tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
-            let record = row.map(rows::audit::read_record).transpose()?;
+            let row = self.tables.get(row_codec::audit::AUDIT, &row_codec::audit::key(number))?;
+            let record = row.map(row_codec::audit::read_record).transpose()?;
             if record.is_some_and(|record| record.at_ms >= before_ms) {
                 break;
             }
@@ -137,9 +137,9 @@ impl State {
     fn history_row_id_and_day(&self, key: &ConfigKey, sequence: u64) -> Result<HistoryRetentionBoundary, ApplyError> {
         let row = self
             .tables
-            .get(rows::HISTORY, &rows::history_key(key, sequence))?;
+            .get(row_codec::HISTORY, &row_codec::history_key(key, sequence))?;
         // A damaged row that an operator has discarded is treated as the oldest history row.
-        let position = row.map(rows::read_history_id_and_day).transpose()?;
+        let position = row.map(row_codec::read_history_id_and_day).transpose()?;
         Ok(position.unwrap_or(HistoryRetentionBoundary { id: 0, day: 0 }))
     }
 }

@@ -7,7 +7,7 @@ use storage::TablesView;
 use super::{ReadError, Reader};
 use crate::kinds::Action;
 use crate::state::audit::{AuditRowRange, Record};
-use crate::state::rows;
+use crate::state::row_codec;
 
 /// Number of audit rows that are read in one scan.
 const ROWS_PER_SCAN: u64 = 512;
@@ -53,10 +53,10 @@ impl Reader {
         // A scan reads each block once, whereas a lookup per audit row would read it many times.
         while end > head.oldest {
             let start = end.saturating_sub(ROWS_PER_SCAN).max(head.oldest);
-            let keys = (rows::audit::key(start), rows::audit::key(end));
-            let scanned = tables.scan_range(rows::audit::AUDIT, &keys.0..&keys.1);
+            let keys = (row_codec::audit::key(start), row_codec::audit::key(end));
+            let scanned = tables.scan_range(row_codec::audit::AUDIT, &keys.0..&keys.1);
             for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
-                if found(rows::audit::read_key(&key)?, rows::audit::read_record(row)?).is_break() {
+                if found(row_codec::audit::read_key(&key)?, row_codec::audit::read_record(row)?).is_break() {
                     return self.check_not_reloading(());
                 }
             }
@@ -80,15 +80,15 @@ impl Reader {
 }
 
 fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {
-    let row = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-    Ok(row.map(rows::audit::read_row_range).transpose()?.unwrap_or_default())
+    let row = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
+    Ok(row.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default())
 }
 
 /// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.
 fn read_audit_record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
-    let row = tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
+    let row = tables.get(row_codec::audit::AUDIT, &row_codec::audit::key(number))?;
     Ok(row
-        .map(rows::audit::read_record)
+        .map(row_codec::audit::read_record)
         .transpose()?
         .unwrap_or_else(|| Record {
             action: Action::AuditLost.name().to_owned(),

@@ -3,7 +3,7 @@
 use super::{ReadError, Reader};
 use crate::follow::{SyncKey, SyncProgressJson, SyncRecord, SyncTask};
 use crate::model::ConfigKey;
-use crate::state::rows::follow as rows;
+use crate::state::row_codec::follow as rows;
 
 impl Reader {
     /// Returns the registry sync task and its progress report.

@@ -4,7 +4,7 @@ use raft::Index;
 
 use super::{ReadError, Reader};
 use crate::lock::{Lock, LockKey};
-use crate::state::rows::lock as rows;
+use crate::state::row_codec::lock as rows;
 
 impl Reader {
     /// Calls `found` for each lock that is held or waited for, in a consistent view. Returns the log index of that

@@ -8,7 +8,7 @@ use raft::Index;
 use super::{ReadError, Reader};
 use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{InstanceOverride, ReplicatedNamingValue, ServiceMetadata, StoredInstance};
-use crate::state::rows::{follow, naming as rows};
+use crate::state::row_codec::{follow, naming as rows};
 
 /// An instance override, with the data that the leader needs to maintain it.
 #[derive(Clone, Debug, PartialEq, Eq)]

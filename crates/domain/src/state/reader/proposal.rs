@@ -17,7 +17,7 @@ use crate::proposal::{
     Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Proposal, ProposalIndex, ProposalStatus,
     ProposedChange, PublishedVersion, Rules,
 };
-use crate::state::rows::{proposal as rows, resource};
+use crate::state::row_codec::{proposal as rows, resource};
 use crate::state::{Author, AuthorType, Feature, ProposalEdit};
 
 impl Reader {

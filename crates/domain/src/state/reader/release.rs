@@ -9,7 +9,7 @@ use crate::model::{ConfigKey, NamespaceId};
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
 use crate::state::outcome::Outcome;
-use crate::state::rows;
+use crate::state::row_codec;
 
 impl Reader {
     /// Calls `found` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
@@ -24,13 +24,13 @@ impl Reader {
         mut found: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
-        for head in tables.scan(rows::HISTORY_RANGES, &[]) {
+        for head in tables.scan(row_codec::HISTORY_RANGES, &[]) {
             let (key, head) = head?;
             let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if namespace.is_some_and(|namespace| namespace.as_str() != key.namespace()) {
                 continue;
             }
-            let head = rows::read_history_row_range(head)?;
+            let head = row_codec::read_history_row_range(head)?;
             for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
                 if found(stored?.1.row).is_break() {
                     break;

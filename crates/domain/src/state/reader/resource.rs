@@ -4,7 +4,7 @@ use bytes::Bytes;
 
 use super::{ReadError, Reader};
 use crate::ai::resource::{Key, Resource};
-use crate::state::rows::resource as rows;
+use crate::state::row_codec::resource as rows;
 
 impl Reader {
     /// Calls `found` for each prompt and skill, without their contents.

@@ -6,7 +6,7 @@ use storage::{Table, TablesView};
 
 use super::{ReadError, Reader};
 use crate::state::apply::{day_end_ms, epoch_day};
-use crate::state::{HistoryRetentionBoundary, rows};
+use crate::state::{HistoryRetentionBoundary, row_codec};
 
 /// The oldest rows of the history, in the order in which a trim removes them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -24,9 +24,9 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn oldest_history_day_end_ms(&self) -> Result<Option<i64>, ReadError> {
-        let oldest = self.tables()?.scan(rows::HISTORY_DAYS, &[]).next().transpose()?;
+        let oldest = self.tables()?.scan(row_codec::HISTORY_DAYS, &[]).next().transpose()?;
         let day = oldest
-            .map(|(day_key, _)| rows::read_history_day_key(&day_key))
+            .map(|(day_key, _)| row_codec::read_history_day_key(&day_key))
             .transpose()?;
         self.check_not_reloading(day.map(|(day, _)| day_end_ms(day)))
     }
@@ -40,15 +40,15 @@ impl Reader {
         let (tables, first_day) = (self.tables()?, epoch_day(before_ms));
         let mut first: Option<HistoryRetentionBoundary> = None;
         for day_row in tables.scan_range(
-            rows::HISTORY_DAYS,
+            row_codec::HISTORY_DAYS,
             &first_day.to_be_bytes()..&u64::MAX.to_be_bytes(),
         ) {
-            let (day, key) = rows::read_history_day_key(&day_row?.0)?;
+            let (day, key) = row_codec::read_history_day_key(&day_row?.0)?;
             if first.is_some_and(|first| first.day < day) {
                 break;
             }
-            for row in tables.scan(rows::HISTORY, &rows::history_prefix(&key)) {
-                let row = rows::read_history_id_and_day(row?.1)?;
+            for row in tables.scan(row_codec::HISTORY, &row_codec::history_prefix(&key)) {
+                let row = row_codec::read_history_id_and_day(row?.1)?;
                 if row.day == day && first.is_none_or(|first| row.id < first.id) {
                     first = Some(row);
                 }
@@ -73,7 +73,7 @@ impl Reader {
             (*rows, *bytes) = (*rows + 1, *bytes + size);
         }
         let mut all_bytes: u64 = days.values().map(|(_, bytes)| bytes).sum();
-        for table in (1..=u8::MAX).map(Table).filter(|table| *table != rows::HISTORY) {
+        for table in (1..=u8::MAX).map(Table).filter(|table| *table != row_codec::HISTORY) {
             for row in tables.scan(table, &[]) {
                 all_bytes += row.map(|(key, value)| (key.len() + value.len()) as u64)?;
             }
@@ -101,9 +101,9 @@ impl Reader {
 
 /// Day and size of each history row.
 fn history_sizes(tables: &TablesView) -> impl Iterator<Item = Result<(u64, u64), ReadError>> {
-    tables.scan(rows::HISTORY, &[]).map(|row| {
+    tables.scan(row_codec::HISTORY, &[]).map(|row| {
         let (key, value) = row?;
         let size = (key.len() + value.len()) as u64;
-        Ok((rows::read_history_day(value)?, size))
+        Ok((row_codec::read_history_day(value)?, size))
     })
 }

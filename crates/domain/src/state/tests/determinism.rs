@@ -9,7 +9,7 @@ use super::support::{Node, Random};
 use super::workload;
 use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
-use crate::state::{AppliedCommand, Event, history_heads, rows};
+use crate::state::{AppliedCommand, Event, history_ranges, row_codec};
 
 const SEEDS: u64 = 12;
 const ENTRY_COUNT: usize = 400;
@@ -71,15 +71,15 @@ fn cached_history_ranges_match_tables() {
         let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);
-        let mut heads: HashMap<_, _> = of_table(rows::HISTORY_RANGES)
-            .map(|((_, key), row)| (key, rows::read_history_row_range(row.clone()).expect("a head")))
+        let mut heads: HashMap<_, _> = of_table(row_codec::HISTORY_RANGES)
+            .map(|((_, key), row)| (key, row_codec::read_history_row_range(row.clone()).expect("a head")))
             .collect();
-        for ((_, key), _) in of_table(rows::CONFIGS) {
+        for ((_, key), _) in of_table(row_codec::CONFIGS) {
             let key_of_config = ConfigKey::from_bytes(key).expect("a key");
             let entry = node.reader().get(&key_of_config).expect("is shown");
             let head = heads.remove(key).unwrap_or_default();
             assert_eq!(
-                history_heads::unpack(entry.history),
+                history_ranges::unpack(entry.history),
                 Some(head),
                 "{key_of_config}, seed {seed}"
             );

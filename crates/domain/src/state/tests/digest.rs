@@ -10,7 +10,7 @@ use super::support::{Node, Random};
 use super::{LoadedState, workload};
 use crate::config::EntryWithAuthor;
 use crate::model::Attributes;
-use crate::state::{DIGEST_DEFINITION, Digest, FEATURE_LEVEL_MAX, rows};
+use crate::state::{DIGEST_DEFINITION, Digest, FEATURE_LEVEL_MAX, row_codec};
 
 const ENTRY_COUNT: usize = 400;
 
@@ -22,17 +22,17 @@ fn recompute_digest(node: &Node) -> Digest {
 /// Returns the rows included in the digest, without the excluded fields.
 fn rows_included_in_digest(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
     let uncounted = [
-        rows::SESSIONS,
-        rows::OPERATION_OUTCOMES,
-        rows::HISTORY_RANGES,
-        rows::HISTORY,
-        rows::HISTORY_DAYS,
+        row_codec::SESSIONS,
+        row_codec::OPERATION_OUTCOMES,
+        row_codec::HISTORY_RANGES,
+        row_codec::HISTORY,
+        row_codec::HISTORY_DAYS,
     ];
     let mut counted = node.rows();
     counted.retain(|(table, _), _| !uncounted.iter().any(|other| other.0 == *table));
     for ((table, key), row) in &mut counted {
-        if *table == rows::CONFIGS.0 {
-            let mut entry = rows::read_config(key, row.clone()).expect("reads").entry;
+        if *table == row_codec::CONFIGS.0 {
+            let mut entry = row_codec::read_config(key, row.clone()).expect("reads").entry;
             let known = entry.attributes.as_ref().clone();
             entry.attributes = Arc::new(Attributes {
                 description: None,
@@ -46,7 +46,7 @@ fn rows_included_in_digest(node: &Node) -> BTreeMap<(u8, Bytes), Bytes> {
                 user: String::new(),
                 ip: String::new(),
             };
-            *row = prost::Message::encode_to_vec(&rows::encode_config(&detail)).into();
+            *row = prost::Message::encode_to_vec(&row_codec::encode_config(&detail)).into();
         }
     }
     counted

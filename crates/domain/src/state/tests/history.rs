@@ -349,7 +349,7 @@ fn history_trim_estimate_covers_only_requested_bytes() {
 
 #[test]
 fn discarded_rows_are_skipped_and_do_not_block_trim() {
-    use crate::state::rows;
+    use crate::state::row_codec;
     let (mut node, mut log) = Node::with_session();
     for day in 0..5 {
         let _outcome = run_command(
@@ -368,7 +368,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
         .collect();
     let mut batch = node.state().tables().batch();
     for sequence in [1, 2] {
-        batch.delete(rows::HISTORY, &rows::history_key(&key("d"), sequence));
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(&key("d"), sequence));
     }
     let entry = log.append_entry(raft::EntryKind::Noop, Bytes::new());
     batch

@@ -633,7 +633,7 @@ fn deleted_namespace_keeps_services() {
 /// A row that cannot be decoded is reported to readers, and stops commands that depend on it.
 #[test]
 fn corrupted_row_is_reported_and_stops_apply() {
-    use crate::state::rows::naming as tables;
+    use crate::state::row_codec::naming as tables;
     let (mut node, mut log) = Node::with_session();
     let key = tables::endpoint_key(&service("s"), &endpoint_with_port(1));
     let noop = log.append_entry(raft::EntryKind::Noop, bytes::Bytes::new());

@@ -13,7 +13,7 @@ use super::super::limits::{DIAL_TIMEOUT, DISTRO_PING_TIMEOUT, LINK_PING_INTERVAL
 use super::super::peer::Peer;
 use super::super::stream::StreamError;
 use super::LinkKind;
-use super::links::{LinkEndReason, LinkManager};
+use super::manager::{LinkEndReason, LinkManager};
 use crate::clock;
 
 /// Keeps a link to a member open until the member leaves the cluster.

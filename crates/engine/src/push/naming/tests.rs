@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use super::super::dirty_marks::{ItemSelection, DirtyItems};
+use super::super::dirty_set::{ItemSelection, DirtyItems};
 use super::*;
 use domain::model::NamespaceId;
 use domain::naming::Timestamp;

@@ -2,7 +2,7 @@
 
 use super::withheld::recheck_permissions;
 use super::*;
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 
 fn is_readable(key: &ConfigKey) -> bool {
     key.data_id() != "secret"

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use migration::sync_base::LastSyncedJson;
+use migration::last_synced::LastSyncedJson;
 use serde::Serialize;
 
 use crate::http::handler_output::HandlerOutput;

@@ -13,7 +13,7 @@ use domain::ai::copy::ExportedAiVersion;
 use domain::ai::resource::{Kind, State};
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
-use migration::skipped;
+use migration::skipped_data;
 
 /// Describes what is never copied from a Nacos or r-nacos namespace.
 const NOT_COPIED_FROM_NACOS: &str =
@@ -25,7 +25,7 @@ impl SyncWorker {
         let namespaces = self.lock_sync_state().namespaces.clone();
         let (mut failures, mut left) = (
             Vec::new(),
-            vec![skipped::skipped_cluster_data(CopyOperation::Follow)],
+            vec![skipped_data::skipped_cluster_data(CopyOperation::Follow)],
         );
         for namespace in &namespaces {
             for kind in Kind::ALL {
@@ -40,7 +40,7 @@ impl SyncWorker {
             if product != Product::Own {
                 continue;
             }
-            let named = skipped::skipped_namespace_data(
+            let named = skipped_data::skipped_namespace_data(
                 client,
                 namespace.as_public_str(),
                 CopyOperation::Follow,

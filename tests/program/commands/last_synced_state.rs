@@ -2,7 +2,7 @@
 //! second server stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and
 //! against real Nacos.
 
-use super::with_users::{PASSWORD, TestServer};
+use super::auth_server::{PASSWORD, TestServer};
 use support::wait::wait_until_blocking;
 
 /// A local cluster that has imported the configs `a` to `f` and one instance of each of `db` and `cache`.

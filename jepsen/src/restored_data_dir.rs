@@ -12,7 +12,7 @@ use tokio::time::{Instant, sleep};
 
 use crate::api::Outcome;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::image::copy_directory;
+use crate::data_dir_image::copy_directory;
 use crate::node::{Node, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};

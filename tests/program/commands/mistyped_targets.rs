@@ -1,6 +1,6 @@
 //! A command with a mistyped namespace, group, profile or server fails or warns.
 
-use super::with_users::{PASSWORD, TestServer};
+use super::auth_server::{PASSWORD, TestServer};
 
 #[test]
 fn display_name_is_rejected_as_namespace_id() {

@@ -6,7 +6,7 @@ use super::error::{Result, SyncError};
 use super::keys::MARKER_CONFIG;
 use super::report::RestoredSite;
 use super::worker::SyncWorker;
-use super::{SyncPhase, site};
+use super::{SyncPhase, site_replication};
 use crate::service::base::caller::Caller;
 use client::{Attributes, Client, Condition, NewConfig};
 
@@ -51,7 +51,7 @@ impl SyncWorker {
     /// The verification failed, which pauses the sync; or the remote registry or this cluster does not respond.
     pub(super) async fn verify_sync_ownership(&self, client: &mut Client) -> Result<()> {
         if self.task.is_read_only {
-            let id = site::check_source_cluster(client, &self.task, self.cluster_id()).await?;
+            let id = site_replication::check_source_cluster(client, &self.task, self.cluster_id()).await?;
             return self.verify_remote_cluster_id(id).await;
         }
         match claiming_cluster(client).await? {

@@ -11,7 +11,7 @@ use super::operator_settings::InstanceOverride;
 use super::record::RecordBody;
 use super::registry::Registry;
 use super::service::StoredInstance;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// The local instances of a service as registered, grouped by source.
 #[derive(Clone, Debug, Default, PartialEq)]

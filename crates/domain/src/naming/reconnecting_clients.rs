@@ -26,12 +26,12 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
 use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Registry;
 use super::service::Entry;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
 /// to 30 s.

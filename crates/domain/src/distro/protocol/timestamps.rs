@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use crate::model::ServiceKey;
-use crate::naming::bugs::{Bug, is_bug_enabled};
+use crate::naming::injected_bugs::{Bug, is_bug_enabled};
 use crate::naming::{Registry, Timestamp};
 
 use super::{Distro, PEER_TIMEOUT_MS};

@@ -19,7 +19,7 @@ use tempfile::TempDir;
 
 use super::support::{Node, open};
 use super::workload::Workload;
-use super::{level_2, level_3, limits, naming};
+use super::{feature_level_2, feature_level_3, limits, naming};
 use crate::config::ConfigId;
 use crate::model::ConfigKey;
 use crate::proposal::{Proposal, ProposalStatus};
@@ -172,9 +172,9 @@ fn log_with_every_command_kind(seed: u64, level: u32) -> Vec<Entry> {
             _ => None,
         };
         let entry = if level >= 3 && number > LEVEL_RAISE_POSITION && number % 5 < 2 {
-            level_3::random_entry(&mut workload.random, &node, &mut log)
+            feature_level_3::random_entry(&mut workload.random, &node, &mut log)
         } else if level >= 2 && number % 2 == 1 {
-            level_2::random_entry(&mut workload.random, &mut log, command)
+            feature_level_2::random_entry(&mut workload.random, &mut log, command)
         } else {
             log.append_command(command)
         };

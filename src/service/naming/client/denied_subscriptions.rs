@@ -6,7 +6,7 @@ use std::collections::HashMap;
 use std::sync::{MutexGuard, PoisonError};
 
 use super::{NamingClient, SUBSCRIPTIONS_PER_CONNECTION_MAX};
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 

@@ -10,7 +10,7 @@ use client::{Client, ClientError};
 use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, matching_registries};
 use domain::model::{ConfigKey, Md5};
 use engine::terminal::print_error;
-use migration::sync_base::{Drift, LastSyncedJson, SYNC_BASE_ROUTE};
+use migration::last_synced::{Drift, LastSyncedJson, SYNC_BASE_ROUTE};
 
 /// Maximum number of entries per request.
 const ENTRIES_PER_REQUEST_MAX: usize = 1_000;

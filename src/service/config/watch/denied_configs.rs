@@ -5,7 +5,7 @@
 //! So this node tracks it, and notifies the client as soon as the permission is granted.
 
 use super::{ConfigWatch, ConfigWatchState, WATCHED_CONFIGS_MAX};
-use crate::service::access::review::PermissionRecheckCounts;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::base::read_index::ReadPoint;
 use crate::service::config::Configs;
 use crate::service::config::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};

@@ -11,7 +11,7 @@
 //! old leader is replaced before it sends this member another heartbeat. The member then catches up like any lagging
 //! member, but until then its vote can help to elect a leader that is missing the entry.
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::message::AcknowledgedEntry;
 use crate::types::{EntryId, Index, NodeId, Term};

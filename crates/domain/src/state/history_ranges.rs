@@ -11,7 +11,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use storage::{StorageError, Tables};
 
-use super::rows::{self, HistoryRowRange, RowError};
+use super::row_codec::{self, HistoryRowRange, RowError};
 use super::{ApplyError, OpenError};
 use crate::config::{Entry, PackedHistoryRange};
 use crate::model::ConfigKey;
@@ -126,9 +126,9 @@ pub(super) fn load(
     configs: &mut [Arc<Entry>],
     is_lone: bool,
 ) -> Result<OrphanedHistories, OpenError> {
-    let stored = tables.scan(rows::HISTORY_RANGES, &[]).map(|row| {
+    let stored = tables.scan(row_codec::HISTORY_RANGES, &[]).map(|row| {
         let (name, row) = row?;
-        Ok((name, rows::read_history_row_range(row)?))
+        Ok((name, row_codec::read_history_row_range(row)?))
     });
     match attach_history_ranges(configs, stored) {
         Err(OpenError::Storage(error)) if is_lone && is_corruption(tables, &error) => attach_history_ranges(
@@ -145,11 +145,11 @@ pub(super) fn look_up_history_range(
     key: &ConfigKey,
     is_lone: bool,
 ) -> Result<HistoryRowRange, ApplyError> {
-    let head = match tables.get(rows::HISTORY_RANGES, key.as_bytes()) {
+    let head = match tables.get(row_codec::HISTORY_RANGES, key.as_bytes()) {
         Err(error) if is_lone && is_corruption(tables, &error) => {
-            rebuild_history_ranges::<ApplyError>(tables, &rows::history_prefix(key))?.remove(key.as_bytes())
+            rebuild_history_ranges::<ApplyError>(tables, &row_codec::history_prefix(key))?.remove(key.as_bytes())
         }
-        row => row?.map(rows::read_history_row_range).transpose()?,
+        row => row?.map(row_codec::read_history_row_range).transpose()?,
     };
     Ok(head.unwrap_or_default())
 }
@@ -165,15 +165,15 @@ where
     E: From<StorageError> + From<RowError>,
 {
     let mut heads = BTreeMap::new();
-    for row in tables.scan(rows::HISTORY, prefix) {
+    for row in tables.scan(row_codec::HISTORY, prefix) {
         let (key, row) = row?;
-        let name = Bytes::copy_from_slice(rows::read_history_config_key(&key)?.as_bytes());
-        let sequence = rows::read_history_sequence(&key)?;
+        let name = Bytes::copy_from_slice(row_codec::read_history_config_key(&key)?.as_bytes());
+        let sequence = row_codec::read_history_sequence(&key)?;
         let head = heads.entry(name).or_insert(HistoryRowRange {
             oldest: sequence,
             ..HistoryRowRange::default()
         });
-        (head.next, head.day) = (sequence + 1, rows::read_history_day(row)?);
+        (head.next, head.day) = (sequence + 1, row_codec::read_history_day(row)?);
     }
     Ok(heads)
 }

@@ -1,4 +1,4 @@
-//! The log checkpoint file (`mark`): identity, vote and synced log position of this node, stored outside of
+//! The log checkpoint file (`checkpoint`): identity, vote and synced log position of this node, stored outside of
 //! fjall.
 //!
 //! fjall can lose the entire tail of its journal without an error. So the checkpoint separately records this node's

@@ -22,7 +22,7 @@ use tokio::time::{Instant, sleep, sleep_until};
 
 use crate::api::{GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, START_TIMEOUT};
-use crate::image::{ignore_not_found, list_recursively};
+use crate::data_dir_image::{ignore_not_found, list_recursively};
 use crate::node::{Node, POLL_INTERVAL, last_log_lines};
 use crate::verdict::{Report, log_progress};
 use budget::{ResourceBudget, UsageSeries, MIB};

@@ -10,7 +10,7 @@ use super::changes::{BUCKET_COUNT, bucket_index};
 use super::operator_settings::{ClusterMetadata, InstanceOverride, OperatorSettings, ServiceMetadata};
 use super::registry::Registry;
 use super::service::StoredInstance;
-use super::stamp::Timestamp;
+use super::timestamp::Timestamp;
 
 /// The current value of one item of the replicated state; `None` if it was deleted. Applying a value is idempotent, so
 /// a caller may safely repeat it.

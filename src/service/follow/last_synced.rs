@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use super::{RegistrySync, SyncKey, SyncRecord};
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry};
 use domain::state::{Feature, ReadError};
 use engine::error::{Error, Result};

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::instance_merge::InstanceMergeState;
 use super::plan::{ServiceSyncSnapshot, SyncPlan, WriteOperation, WriteTarget};
-use super::remote_copies::{Address, InstancesByRegistrant, RemoteInstanceMirrors, address};
+use super::remote_mirrors::{Address, InstancesByRegistrant, RemoteInstanceMirrors, address};
 use super::{Registered, RemovalEffect};
 use crate::model::Endpoint;
 
