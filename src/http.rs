@@ -5,11 +5,10 @@
 //! the response in the format of the route, its `Dialect`. Handlers contain no business rules. Each topic has a
 //! directory with its handlers and routes.
 
-mod content;
 mod cookie;
 mod cross_site;
 mod dialect;
-mod expensive;
+mod expensive_reads;
 mod file;
 mod form;
 mod guard;
@@ -18,12 +17,13 @@ mod multipart;
 mod names;
 #[cfg(feature = "openapi")]
 pub mod openapi;
-mod pages;
+mod pagination;
 #[cfg(feature = "openapi")]
-mod recorder;
+mod param_recorder;
 mod release_options;
 mod reply;
 mod request;
+mod response_body;
 mod router;
 pub mod routes;
 mod server;
@@ -38,10 +38,10 @@ mod console;
 mod namespace;
 mod naming;
 
-pub use server::{HttpAcceptor, Port, Startup, serve};
+pub use server::{HttpAcceptor, Port, StartupState, serve};
 
-/// Counters for all routes.
-pub fn counters() -> engine::metrics::Http {
+/// Creates the request metrics for all HTTP routes.
+pub fn new_metrics() -> engine::metrics::HttpMetrics {
     let routes = table::ROUTES.iter();
-    engine::metrics::Http::new(routes.map(|route| (route.verb.as_str(), route.path)))
+    engine::metrics::HttpMetrics::new(routes.map(|route| (route.method.as_str(), route.path)))
 }

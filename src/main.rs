@@ -5,7 +5,7 @@ use std::process::ExitCode;
 use cli::{DevServer, StartupAction, report_failure};
 use engine::error::with_causes;
 use engine::platform::{self, StopSignals};
-use engine::settings::{Loaded, Settings};
+use engine::settings::{LoadedSettings, Settings};
 use engine::telemetry;
 use rnacos::server::Server;
 
@@ -23,7 +23,7 @@ static ALLOCATOR: tikv_jemallocator::Jemalloc = tikv_jemallocator::Jemalloc;
 #[cfg(all(feature = "jemalloc", target_os = "linux", not(debug_assertions)))]
 #[expect(
     unsafe_code,
-    reason = "jemalloc looks for its settings under this name; nothing else has it"
+    reason = "jemalloc reads its options from this symbol, and no other symbol has the same name"
 )]
 #[unsafe(export_name = "_rjem_malloc_conf")]
 #[used]
@@ -42,12 +42,12 @@ fn main() -> ExitCode {
             });
             dev.delete_data_dir().map_or_else(report_failure, |()| code)
         }
-        StartupAction::End(code) => code,
+        StartupAction::Exit(code) => code,
     }
 }
 
-fn serve(loaded: Loaded, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
-    let Loaded {
+fn serve(loaded: LoadedSettings, run: impl AsyncFnOnce(Settings) -> ExitCode) -> ExitCode {
+    let LoadedSettings {
         settings, warnings, ..
     } = loaded;
     // Dropped at the end of `main`, which writes the log lines still in the queue.
@@ -115,11 +115,12 @@ async fn run(settings: Settings) -> ExitCode {
     }
 }
 
-/// Runs the server of `rnacos dev`. It is never repaired, because its data is discarded.
+/// Runs the server of `rnacos dev`. Corrupt tables are never repaired, because the data is discarded on exit.
 async fn run_dev(dev: &DevServer) -> Result<(), String> {
     let endings = dev.shutdown_triggers();
     let mut endings = endings.map_err(|error| format!("failed to install signal handlers: {error}"))?;
-    // Not cancelled: a startup thread could recreate the directory after it was deleted.
+    // Startup is not cancelled on a signal: a startup thread could recreate the data directory after it was
+    // deleted.
     let (server, settings) = dev.start(Server::start).await?;
     let ready = async {
         let prepared = server.prepared().await;

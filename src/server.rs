@@ -27,7 +27,7 @@ use crate::service::Services;
 use domain::state::{Reader, State};
 use engine::clock;
 use engine::cluster::{ClusterToken, PeerServer};
-use engine::consensus::{Handle, Node, NodeParts};
+use engine::consensus::{Handle, Node, NodeParams};
 use engine::discovery::Discovery;
 use engine::listener::Listener;
 use engine::settings::Settings;
@@ -36,7 +36,7 @@ use engine::shutdown::Shutdown;
 /// Timeout for electing a new leader when a stopping leader transfers leadership.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Timeout for [`Server::prepared`].
+/// How long [`Server::prepared`] waits for the initial setup of a new cluster.
 const PREPARE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A running server.
@@ -51,14 +51,14 @@ pub struct Server {
     /// Highest feature level that this node allows.
     feature_level: u32,
     is_repair_due: watch::Receiver<bool>,
-    old_copy: watch::Receiver<Option<Boot>>,
+    stale_data_dir: watch::Receiver<Option<Boot>>,
     removed: watch::Receiver<Option<Removal>>,
-    /// Connections of clients, which are closed first.
+    /// Shutdown signal for client connections, which are closed first.
     clients: Shutdown,
-    /// The raft core, its threads, and background tasks.
+    /// Shutdown signal for the Raft core, its threads and background tasks.
     node: Shutdown,
-    /// Connections of peers. They are closed last, so that leadership can be transferred and acknowledgements can be
-    /// sent.
+    /// Shutdown signal for peer connections. They are closed last, so that leadership can be transferred and
+    /// acknowledgements can be sent.
     network: Shutdown,
     discovery: Arc<Discovery>,
     gateway: Weak<Gateway>,
@@ -104,7 +104,7 @@ impl Server {
         let observers = ports.serve_probes_during(observers).await?;
         let server = connections.connect(&observers.discovery);
 
-        let core = core_parts(opened, state, &connections, &observers, &tuning, &node);
+        let core = build_consensus_dependencies(opened, state, &connections, &observers, &tuning, &node);
         let (handle, writer) = start_consensus(core, &connections, &reader, &node)?;
         let removed = tasks::cluster_tasks::start(&settings, &connections, &handle, &reader, &node);
         observers.start(&handle, &reader, &settings.naming, &node);
@@ -123,7 +123,11 @@ impl Server {
         let services = start::wiring::build_services(&foundation, company);
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
         let is_repair_due = ports
-            .serve_probes_during(start::wiring::start(&services, &foundation, committed))
+            .serve_probes_during(start::wiring::start_service_tasks(
+                &services,
+                &foundation,
+                committed,
+            ))
             .await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         tasks::local_commands::store_address(&settings, &ports).await;
@@ -136,10 +140,10 @@ impl Server {
             handle,
             feature_level: settings.cluster.feature_level_max.unwrap_or(level).min(level),
             settings,
-            verifier: reader.verifier().clone(),
+            verifier: reader.table_verifier().clone(),
             reader: Arc::downgrade(&reader),
             is_repair_due,
-            old_copy: connections.peers.watch_stale_data_dir(),
+            stale_data_dir: connections.peers.watch_stale_data_dir(),
             removed,
             clients,
             node,
@@ -165,7 +169,7 @@ impl Server {
         self.gateway.upgrade()
     }
 
-    /// The raft core.
+    /// Returns a handle to the Raft core.
     pub fn consensus(&self) -> &Handle {
         &self.handle
     }
@@ -179,7 +183,7 @@ impl Server {
     pub async fn prepared(&self) -> anyhow::Result<()> {
         let is_prepared = |reader: Arc<Reader>| {
             let directory = reader.access_directory();
-            let has_logins = directory.is_initialized() && directory.secret().is_some();
+            let has_logins = directory.is_initialized() && directory.generated_secret().is_some();
             let needs_logins = self.settings.access.first_administrator.is_some();
             reader.feature_level() >= self.feature_level && (has_logins || !needs_logins)
         };
@@ -203,7 +207,8 @@ impl Server {
                 Some(removal) => removal.to_string(),
                 None => String::new(),
             },
-            // The core's loop has ended without reporting a failure. Nothing else would end the process in this case.
+            // The Raft event loop has ended without reporting a failure. Nothing else would end the process
+            // in this case.
             status = status.wait_for(|status| status.failure.is_some()) => match status {
                 Ok(status) => status.failure.clone().unwrap_or_default(),
                 Err(_) => "the Raft core has stopped".to_owned(),
@@ -214,23 +219,24 @@ impl Server {
     /// Completes when members have seen a later boot (process start) of this data directory, which means that this
     /// process runs on a stale copy of it. Returns that boot number, for [`Server::become_suspect`].
     pub async fn is_old_copy(&self) -> Boot {
-        let mut seen = self.old_copy.clone();
+        let mut seen = self.stale_data_dir.clone();
         match seen.wait_for(Option::is_some).await.map(|seen| *seen) {
             Ok(Some(boot)) => boot,
             _ => std::future::pending().await,
         }
     }
 
-    /// Stops the server and records in the data directory that this node may have lost acknowledged data. After the
-    /// next start it does not count towards any majority until a leader has updated it. A restart is needed because
-    /// another process has used this boot number, so the state would treat new operations as duplicates.
+    /// Stops the server and records in the data directory that this node may have lost acknowledged data.
+    /// After the next start it does not count towards any majority until a leader has updated it. A restart
+    /// is needed because another process has used this boot number, so the state machine would treat new
+    /// operations as duplicates.
     ///
     /// # Errors
     /// The directory cannot be written. Other nodes still reject this node as long as they remember its later boot.
     pub async fn become_suspect(self, seen: Boot) -> anyhow::Result<()> {
         let settings = self.settings.clone();
         self.shut_down_components().await;
-        let dir = start::data_dir::relock(&settings).await?;
+        let dir = start::data_dir::reacquire_lock(&settings).await?;
         Ok(run_blocking(move || dir.mark_as_stale_copy(seen)).await??)
     }
 
@@ -272,7 +278,7 @@ impl Server {
         tracing::warn!("this node has a corrupt table; restarting to repair it");
         let settings = self.settings.clone();
         self.shut_down_components().await;
-        start::data_dir::open(start::data_dir::relock(&settings).await?, &settings, true)
+        start::data_dir::open(start::data_dir::reacquire_lock(&settings).await?, &settings, true)
             .await
             .map(drop)
     }
@@ -316,7 +322,8 @@ impl Server {
         let closing = tokio::task::spawn_blocking(move || discovery.close());
         if !matches!(tokio::time::timeout(shutdown_timeout, closing).await, Ok(Ok(()))) {
             tracing::warn!(
-                "the most recent instances may not have been saved to disk; clients will register them again"
+                "the most recently registered instances may not have been saved to disk; clients will \
+                 register them again"
             );
         }
         network.begin();
@@ -330,7 +337,7 @@ impl Server {
 
 /// Starts the raft core and attaches it to the peer server. Returns its handle and the metrics of the log writer.
 fn start_consensus(
-    parts: NodeParts,
+    parts: NodeParams,
     connections: &PeerConnections,
     reader: &Arc<Reader>,
     node: &Shutdown,
@@ -338,7 +345,7 @@ fn start_consensus(
     let (core, handle, inbox) = Node::start(parts)?;
     let (writer, peers) = (core.log_metrics(), &connections.peers);
     peers.attach(handle.clone(), inbox, reader.clone(), connections.has_token());
-    drop(node.spawn(engine::urgent::run_urgent(Box::pin(core.run()))));
+    drop(node.spawn(engine::urgent::run_with_priority(Box::pin(core.run()))));
     Ok((handle, writer))
 }
 
@@ -364,15 +371,15 @@ fn serve_grpc(
     gateway
 }
 
-fn core_parts(
+fn build_consensus_dependencies(
     opened: OpenedStorage,
     state: State,
     connections: &PeerConnections,
     observers: &Observers,
     tuning: &Tuning,
     node: &Shutdown,
-) -> NodeParts {
-    NodeParts {
+) -> NodeParams {
+    NodeParams {
         config: tuning.raft,
         identity: opened.identity,
         recovered: opened.recovered,

@@ -14,7 +14,7 @@ impl SplitMix64 {
         SplitMix64(seed)
     }
 
-    /// Returns the next value.
+    /// Returns the next 64 random bits.
     pub fn next_u64(&mut self) -> u64 {
         self.0 = self.0.wrapping_add(0x9e37_79b9_7f4a_7c15);
         let mut bits = self.0;
@@ -28,66 +28,66 @@ impl SplitMix64 {
         (self.next_u64() % bound as u64) as usize
     }
 
-    /// Returns this number of random bytes.
-    pub fn bytes(&mut self, length: usize) -> Vec<u8> {
+    /// Returns random bytes of the given length.
+    pub fn random_bytes(&mut self, length: usize) -> Vec<u8> {
         (0..length).map(|_| self.next_u64() as u8).collect()
     }
 }
 
-/// Applies a few changes to `seed`. Some of them copy parts of `other`.
-pub fn mutate(dice: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
+/// Applies a few random mutations to the seed input. Some splice in bytes from `other`.
+pub fn mutate(rng: &mut SplitMix64, seed: &[u8], other: &[u8]) -> Vec<u8> {
     let mut bytes = seed.to_vec();
-    for _ in 0..1 + dice.next_below(6) {
-        apply_random_mutation(dice, &mut bytes, other);
+    for _ in 0..1 + rng.next_below(6) {
+        apply_random_mutation(rng, &mut bytes, other);
     }
     bytes.truncate(INPUT_BYTES_MAX);
     bytes
 }
 
-fn apply_random_mutation(dice: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
-    /// Likely boundary values.
+fn apply_random_mutation(rng: &mut SplitMix64, bytes: &mut Vec<u8>, other: &[u8]) {
+    /// Byte values that are likely to hit boundary conditions.
     const BOUNDARY_VALUES: [u8; 8] = [0, 1, 2, 0x7f, 0x80, 0xfd, 0xfe, 0xff];
-    let place = dice.next_below(bytes.len() + 1);
-    match dice.next_below(8) {
+    let place = rng.next_below(bytes.len() + 1);
+    match rng.next_below(8) {
         0 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte ^= 1 << dice.next_below(8);
+                *byte ^= 1 << rng.next_below(8);
             }
         }
         1 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = BOUNDARY_VALUES[dice.next_below(BOUNDARY_VALUES.len())];
+                *byte = BOUNDARY_VALUES[rng.next_below(BOUNDARY_VALUES.len())];
             }
         }
         2 => {
             if let Some(byte) = bytes.get_mut(place) {
-                *byte = dice.next_u64() as u8;
+                *byte = rng.next_u64() as u8;
             }
         }
         3 => {
-            let length = 1 + dice.next_below(8);
-            let piece = dice.bytes(length);
+            let length = 1 + rng.next_below(8);
+            let piece = rng.random_bytes(length);
             bytes.splice(place..place, piece);
         }
         4 => {
-            let end = (place + 1 + dice.next_below(16)).min(bytes.len());
+            let end = (place + 1 + rng.next_below(16)).min(bytes.len());
             bytes.drain(place.min(end)..end);
         }
         5 => {
             // Copies a part of the input to another position.
-            let end = (place + 1 + dice.next_below(64)).min(bytes.len());
+            let end = (place + 1 + rng.next_below(64)).min(bytes.len());
             let piece = bytes[place.min(end)..end].to_vec();
-            let target = dice.next_below(bytes.len() + 1);
+            let target = rng.next_below(bytes.len() + 1);
             bytes.splice(target..target, piece);
         }
         6 if !other.is_empty() => {
-            let start = dice.next_below(other.len());
-            let end = (start + 1 + dice.next_below(128)).min(other.len());
+            let start = rng.next_below(other.len());
+            let end = (start + 1 + rng.next_below(128)).min(other.len());
             bytes.splice(place..place, other[start..end].iter().copied());
         }
         6 | 7 => {
-            let length = 1 + dice.next_below(32);
-            let piece = dice.bytes(length);
+            let length = 1 + rng.next_below(32);
+            let piece = rng.random_bytes(length);
             bytes.truncate(place);
             bytes.extend(piece);
         }

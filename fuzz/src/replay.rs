@@ -11,12 +11,12 @@ use std::sync::Once;
 use crate::mutate::{SplitMix64, mutate};
 use crate::targets::Target;
 
-/// Directory with the stored inputs of a target.
+/// Directory with the stored inputs of a fuzz target.
 pub fn corpus_directory(name: &str) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join("corpus").join(name)
 }
 
-/// Reads the stored inputs of a target with their names, ordered by name.
+/// Reads the stored inputs of a fuzz target with their names, ordered by name.
 ///
 /// # Errors
 /// The directory or one of its files cannot be read.
@@ -35,8 +35,8 @@ pub fn read_corpus(name: &str) -> io::Result<Vec<(String, Vec<u8>)>> {
     Ok(inputs)
 }
 
-/// Runs the corpus of a target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: that of the target)
-/// and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
+/// Runs the corpus of a fuzz target, then mutations of it. `FUZZ_ROUNDS` sets their number (default: the target's
+/// `rounds`) and `FUZZ_SEED` the seed (default: 1). The same values give the same inputs on every machine.
 ///
 /// # Panics
 /// A guarantee is violated. The input is printed first.
@@ -46,18 +46,18 @@ pub fn run(target: &Target) {
     for (name, data) in &inputs {
         check_and_report_panic(target, &format!("corpus/{}/{name}", target.name), data);
     }
-    let seed = env_number("FUZZ_SEED").unwrap_or(1);
-    let rounds = env_number("FUZZ_ROUNDS").unwrap_or(target.rounds);
+    let seed = number_from_env("FUZZ_SEED").unwrap_or(1);
+    let rounds = number_from_env("FUZZ_ROUNDS").unwrap_or(target.rounds);
     for round in 0..rounds {
-        let mut dice = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
-        let (_, first) = &inputs[dice.next_below(inputs.len())];
-        let (_, other) = &inputs[dice.next_below(inputs.len())];
-        let data = mutate(&mut dice, first, other);
+        let mut rng = SplitMix64::new(seed.wrapping_mul(1 << 32).wrapping_add(round));
+        let (_, first) = &inputs[rng.next_below(inputs.len())];
+        let (_, other) = &inputs[rng.next_below(inputs.len())];
+        let data = mutate(&mut rng, first, other);
         check_and_report_panic(target, &format!("FUZZ_SEED={seed} round {round}"), &data);
     }
 }
 
-/// Runs the files given on the command line.
+/// Runs a fuzz target on the input files given on the command line.
 ///
 /// # Errors
 /// A file cannot be read.
@@ -112,6 +112,6 @@ fn install_panic_hook() {
     });
 }
 
-fn env_number(name: &str) -> Option<u64> {
+fn number_from_env(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
 }

@@ -1,5 +1,6 @@
-//! Chaos runs: clients and listeners use registers while a seed decides when servers are killed, paused,
-//! disconnected, or lose power or disk space. A checker then verifies the history.
+//! Chaos runs: clients and listeners use configs as read/write registers while a seeded RNG decides when
+//! servers are killed, paused, disconnected, or lose power or disk space. A checker then verifies the
+//! history.
 
 use std::collections::BTreeMap;
 use std::fs::{self, File};
@@ -18,7 +19,7 @@ use crate::ledger::{Ledger, Writers};
 use crate::node::{Node, NodeSpec, POLL_INTERVAL};
 use crate::state_consistency;
 use crate::verdict::{Report, log_progress};
-use clients::{Clients, Registers, content, data_id};
+use clients::{Clients, Registers, data_id, encode_value};
 use disks::Disks;
 use evaluation::ActivityCounts;
 use faults::FaultGroup;
@@ -39,7 +40,7 @@ pub mod network;
 pub mod partition_proxy;
 pub mod timeline;
 
-/// Number of clients that use the registers.
+/// Number of clients that read and write the test configs (registers).
 const CLIENTS: usize = 12;
 
 /// Number of clients that write unique keys to the ledger (the record of acknowledged writes), and writes per second of
@@ -51,18 +52,18 @@ const LEDGER_WRITERS_AND_RATE: (usize, f64) = (3, 20.0);
 /// It is slightly shorter than the longest client timeout.
 pub const LONG_WRITE_TIMEOUT: Duration = Duration::from_millis(7500);
 
-/// Parameters of a run.
+/// Parameters of a chaos run.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct ChaosPlan {
     /// Seed of all random choices: faults, times, registers and operations.
     pub seed: u64,
     /// Duration of the fault phase. It is extended if the machine is too slow for the required number of operations.
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
-    /// Groups of faults that must happen; `None` for all that are possible on this machine.
+    /// Fault groups to inject; `None` for all that this machine supports.
     pub faults: Option<Vec<FaultGroup>>,
-    /// How partitions are simulated.
+    /// How network partitions are simulated.
     pub network: PartitionMethod,
     /// How long servers retry a write. `None` means the server default for an even seed, and [`LONG_WRITE_TIMEOUT`] for
     /// an odd one.
@@ -86,9 +87,9 @@ pub struct ChaosTimeouts {
     /// otherwise a listener that missed the notification would find the change with its next poll.
     pub listeners: Duration,
     /// Maximum time from SIGTERM until the process exits.
-    pub terminates: Duration,
-    /// Maximum extension of a run with too little activity.
-    pub prolonged: Duration,
+    pub shutdown: Duration,
+    /// Maximum extra run time if too few operations or faults have occurred.
+    pub max_extension: Duration,
 }
 
 impl Default for ChaosTimeouts {
@@ -97,8 +98,8 @@ impl Default for ChaosTimeouts {
             start: START_TIMEOUT,
             heal: HEAL_TIMEOUT,
             listeners: Duration::from_secs(25),
-            terminates: Duration::from_secs(20),
-            prolonged: Duration::from_secs(60),
+            shutdown: Duration::from_secs(20),
+            max_extension: Duration::from_secs(60),
         }
     }
 }
@@ -112,14 +113,14 @@ impl ChaosTimeouts {
             start: usual.start * timeout,
             heal: usual.heal * timeout,
             listeners: usual.listeners,
-            terminates: usual.terminates * timeout,
-            prolonged: usual.prolonged * timeout,
+            shutdown: usual.shutdown * timeout,
+            max_extension: usual.max_extension * timeout,
         }
     }
 }
 
 /// Performs a run, checks it, and writes `history.json`, `timeline.html` and `report.json` to `output`.
-pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &ChaosPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("chaos");
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
@@ -142,13 +143,13 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     );
     let listeners = Listeners::start(CLIENTS + 1, &addresses, plan.seed, &registers, &history);
     let end = Instant::now() + plan.duration;
-    let latest = end + plan.limits.prolonged;
+    let latest = end + plan.limits.max_extension;
     let mut ground = FaultTargets {
         cluster: &mut cluster,
         network: &mut network,
         disks: &mut disks,
         history: &history,
-        terminates: plan.limits.terminates,
+        shutdown_timeout: plan.limits.shutdown,
     };
     let raged = nemesis.inject_faults(&mut ground, end, latest).await;
     let healed = Instant::now();
@@ -167,14 +168,14 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     match heal_cluster(&mut cluster, plan.limits).await {
         Ok(()) => {
             report.add_measurement(
-                "converged after the last fault within",
+                "time to converge after the last fault",
                 format!("{} ms", healed.elapsed().as_millis()),
             );
             let last = write_final_values(&cluster, &registers, &history, plan.limits, &mut report).await;
             listeners
                 .wait_for_convergence(&last, plan.limits.listeners, &mut report)
                 .await;
-            ledger.check(&addresses, &mut report).await;
+            ledger.verify_on_nodes(&addresses, &mut report).await;
             state_consistency::check_consistency(&addresses, plan.limits.heal, &mut report).await;
         }
         Err(error) => report.add_violation(format!("after healing: {error:#}")),
@@ -183,7 +184,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     report.add_measurement("new Raft terms", leader_changes);
     drop(cluster);
     evaluation::check_fault_coverage(&nemesis, &history, leader_changes, &mut report);
-    evaluation::check_history(&history, &mut report);
+    evaluation::check_linearizability(&history, &mut report);
     counts.check_activity(plan.duration, &mut report);
     write_artifacts(output, plan, &history, &report)?;
     Ok(report)
@@ -193,12 +194,12 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
 async fn set_up(
     server: &Path,
     directory: &Path,
-    plan: &Plan,
+    plan: &ChaosPlan,
     report: &mut Report,
 ) -> anyhow::Result<(Disks, Vec<FaultGroup>, Network, Cluster)> {
     // The path must be absolute, since each server has its own working directory.
     let server: PathBuf = std::path::absolute(server)?;
-    let mut specs = Cluster::specs(&server, plan.nodes, directory)?;
+    let mut specs = Cluster::node_specs(&server, plan.nodes, directory)?;
     let drawn = (plan.seed % 2 == 1).then_some(LONG_WRITE_TIMEOUT);
     for spec in &mut specs {
         if let Some(timeout) = plan.write_timeout.or(drawn) {
@@ -209,7 +210,7 @@ async fn set_up(
     }
     let (disks, faults) = create_disks(plan, &mut specs, directory, report);
     let network = Network::create(plan.network, &mut specs, directory).await?;
-    report.add_measurement("partition method", network.kind());
+    report.add_measurement("partition method", network.method_name());
     let cluster = form_cluster(specs, &network, plan.limits).await?;
     Ok((disks, faults, network, cluster))
 }
@@ -217,7 +218,7 @@ async fn set_up(
 /// Creates disks whose power can be cut, if the faults need them and the machine allows it. Also returns the faults
 /// that are possible.
 fn create_disks(
-    plan: &Plan,
+    plan: &ChaosPlan,
     specs: &mut [NodeSpec],
     directory: &Path,
     report: &mut Report,
@@ -228,19 +229,19 @@ fn create_disks(
     }
     match Disks::mount(specs, directory) {
         Ok(disks) => {
-            report.add_measurement("disks", "an ext4 image per node");
+            report.add_measurement("disks", "one ext4 disk image per node");
             (disks, wanted)
         }
         Err(error) => {
-            let why = format!("{error:#}");
+            let reason = format!("{error:#}");
             if plan.faults.is_some() {
                 report.mark_inconclusive(format!(
-                    "failed to mount a disk image (requires root and loop devices): {why}"
+                    "failed to mount a disk image (requires root and loop devices): {reason}"
                 ));
             }
             report.add_measurement(
                 "disks",
-                format!("none: power cut and disk full faults are unavailable: {why}"),
+                format!("none: power cut and disk full faults are unavailable: {reason}"),
             );
             let possible = wanted.into_iter().filter(|group| !group.needs_disks());
             (Disks::default(), possible.collect())
@@ -248,7 +249,7 @@ fn create_disks(
     }
 }
 
-/// Like [`Cluster::form`], but registers each process with the network as soon as it starts, since a joining node
+/// Like [`Cluster::bootstrap`], but registers each process with the network as soon as it starts, since a joining node
 /// connects to its peers immediately.
 pub(crate) async fn form_cluster(
     specs: Vec<NodeSpec>,
@@ -269,7 +270,7 @@ pub(crate) async fn form_cluster(
 
 async fn current_term(cluster: &mut Cluster) -> u64 {
     cluster
-        .statuses()
+        .raft_statuses()
         .await
         .into_iter()
         .flatten()
@@ -279,13 +280,13 @@ async fn current_term(cluster: &mut Cluster) -> u64 {
 }
 
 async fn heal_cluster(cluster: &mut Cluster, limits: ChaosTimeouts) -> anyhow::Result<()> {
-    cluster.repair(limits.start).await?;
+    cluster.restart_and_resume_all(limits.start).await?;
     cluster.wait_for_leader(limits.heal).await?;
     cluster.wait_until_converged(limits.heal).await
 }
 
-/// Last value of a register. It differs for each register, and is far above all values written during a run.
-fn last_value(key: u32) -> u32 {
+/// Returns the value written to a register at the end of the test. It is unique, and far above all earlier values.
+fn final_register_value(key: u32) -> u32 {
     u32::MAX - 1 - key
 }
 
@@ -305,22 +306,22 @@ async fn write_final_values(
     for key in 0..registers.used_count() {
         let node = key as usize % count;
         let deadline = Instant::now() + limits.heal;
-        for action in [Action::Read, Action::Write(last_value(key))] {
-            if let Err(why) =
+        for action in [Action::Read, Action::Write(final_register_value(key))] {
+            if let Err(reason) =
                 retry_until_success(&mut of_node[node], node, key, action, history, deadline).await
             {
                 report.add_violation(format!(
-                    "after healing, register {key}: {action:?} on node {} failed: {why}",
+                    "after healing, register {key}: {action:?} on node {} failed: {reason}",
                     node + 1
                 ));
             }
         }
-        last.insert(key, last_value(key));
+        last.insert(key, final_register_value(key));
     }
     for (place, client) in of_node.iter_mut().enumerate() {
         let deadline = Instant::now() + limits.heal;
         for key in 0..registers.used_count() {
-            let expected = Outcome::Done(Some(content(last_value(key))));
+            let expected = Outcome::Done(Some(encode_value(final_register_value(key))));
             let mut found = client.get(&data_id(key), false).await;
             while found != expected && Instant::now() < deadline {
                 sleep(POLL_INTERVAL).await;
@@ -347,21 +348,24 @@ async fn retry_until_success(
     deadline: Instant,
 ) -> Result<(), String> {
     loop {
-        let invoked = history.now();
-        let (answer, why) = match action {
+        let invoked = history.next_timestamp();
+        let (answer, reason) = match action {
             Action::Read => match client.get(&data_id(key), true).await {
                 Outcome::Done(found) => {
                     let value = found.map_or(history::ABSENT, |found| {
-                        clients::value(&found).unwrap_or(u32::MAX)
+                        clients::decode_value(&found).unwrap_or(u32::MAX)
                     });
                     (OperationResult::Value(value), String::new())
                 }
-                Outcome::Refused(why) | Outcome::Unknown(why) => (OperationResult::Unknown, why),
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
-            _ => match client.publish(&data_id(key), &content(last_value(key))).await {
+            _ => match client
+                .publish(&data_id(key), &encode_value(final_register_value(key)))
+                .await
+            {
                 Outcome::Done(()) => (OperationResult::Applied, String::new()),
-                Outcome::Refused(why) => (OperationResult::Refused, why),
-                Outcome::Unknown(why) => (OperationResult::Unknown, why),
+                Outcome::Refused(reason) => (OperationResult::Refused, reason),
+                Outcome::Unknown(reason) => (OperationResult::Unknown, reason),
             },
         };
         history.record_operation(Operation {
@@ -370,20 +374,20 @@ async fn retry_until_success(
             key,
             action,
             invoked,
-            returned: history.now(),
+            returned: history.next_timestamp(),
             answer,
         });
         if matches!(answer, OperationResult::Value(_) | OperationResult::Applied) {
             return Ok(());
         }
         if Instant::now() > deadline {
-            return Err(why);
+            return Err(reason);
         }
         sleep(POLL_INTERVAL).await;
     }
 }
 
-fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Report) -> anyhow::Result<()> {
+fn write_artifacts(output: &Path, plan: &ChaosPlan, history: &History, report: &Report) -> anyhow::Result<()> {
     let (operations, faults) = (history.operations(), history.faults());
     let create = |name: &str| {
         File::create(output.join(name))
@@ -408,7 +412,7 @@ fn write_artifacts(output: &Path, plan: &Plan, history: &History, report: &Repor
 
 /// Creates a new seed from the clock.
 #[must_use]
-pub fn fresh_seed() -> u64 {
+pub fn seed_from_clock() -> u64 {
     let now = std::time::SystemTime::now()
         .duration_since(std::time::UNIX_EPOCH)
         .unwrap_or_default();

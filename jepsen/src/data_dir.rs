@@ -1,12 +1,12 @@
 //! Tests startup with a data directory that is corrupt, or that the server cannot access because of OS errors.
 //!
-//! Real nodes write a [sample]. Each [case] restores the sample, injects one fault, and starts the node ([trial]).
-//! [checker] defines the permitted behaviour of the node.
+//! Real nodes write a [sample] data directory. Each [case] restores the sample, injects one fault, and starts
+//! the node ([runner]). [checker] defines the permitted behaviour of the node.
 
 pub mod case;
 pub mod checker;
+pub mod runner;
 pub mod sample;
-pub mod trial;
 
 use std::collections::BTreeMap;
 use std::net::TcpListener;
@@ -20,9 +20,9 @@ use tokio::time::Instant;
 use crate::cluster::Cluster;
 use crate::strace;
 use crate::verdict::{Report, log_progress};
-use case::{Case, Fault};
-use sample::{Sample, SampleKind};
-use trial::CaseRunner;
+use case::{FaultCase, Fault};
+use runner::CaseRunner;
+use sample::{SampleDataDirs, SampleKind};
 
 /// Time within which a node must serve, exit, or recover.
 const NODE_TIMEOUT: Duration = Duration::from_secs(30);
@@ -30,9 +30,9 @@ const NODE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Number of failed cases whose directories and logs are kept.
 const KEPT_FAILURES_MAX: usize = 10;
 
-/// Parameters of the scenario.
+/// Parameters of the data directory fault scenario.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct DataDirTestPlan {
     /// Seed for the order of the cases, and for the offsets at which files are truncated and bits are flipped.
     #[arg(long, default_value_t = 1)]
     pub seed: u64,
@@ -61,17 +61,17 @@ pub struct Plan {
     pub patience: u32,
 }
 
-/// Writes the samples and runs the cases of the plan.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+/// Creates the sample data directories, and runs the selected fault cases on them.
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DataDirTestPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("folder");
     report.add_measurement("seed", plan.seed);
-    let mut benches = write_samples(server, scratch, plan, &mut report).await?;
+    let mut benches = create_sample_dirs(server, scratch, plan, &mut report).await?;
     let mut cases = select_cases(&mut benches, plan, &mut report).await?;
     let known = cases.len();
     cases.truncate(plan.cases.unwrap_or(known));
     if plan.list {
         cases.iter().for_each(log_progress);
-        report.mark_inconclusive("the cases were listed, not run");
+        report.mark_inconclusive("--list only lists the test cases; none was run");
         return Ok(report);
     }
     let started = Instant::now();
@@ -79,7 +79,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     let (mut tried, mut happened) = (0, 0);
     for case in &cases {
         let bench = benches
-            .get_mut(&case.shape)
+            .get_mut(&case.sample_kind)
             .context("no sample data directory for this case")?;
         let case_begun = Instant::now();
         let seen = bench
@@ -91,7 +91,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             Err(wrong) => {
                 let again = format!(
                     "jepsen folder --seed {} --on {} --only '{case}'",
-                    plan.seed, case.shape
+                    plan.seed, case.sample_kind
                 );
                 report.add_violation(format!("{case}: {wrong}\n    reproduce with: {again}"));
                 if report.violations().len() <= KEPT_FAILURES_MAX {
@@ -108,7 +108,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
             "{tried} of {}: {case}: {outcome} ({took} ms)",
             cases.len()
         ));
-        *outcomes.entry(format!("{}, {outcome}", case.shape)).or_default() += 1;
+        *outcomes
+            .entry(format!("{}, {outcome}", case.sample_kind))
+            .or_default() += 1;
         if plan
             .seconds
             .is_some_and(|seconds| started.elapsed().as_secs() >= seconds)
@@ -120,25 +122,25 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     for (outcome, count) in outcomes {
         report.add_measurement(&outcome, count);
     }
-    report.require(happened > 0 && happened * 2 >= tried, || {
+    report.mark_inconclusive_unless(happened > 0 && happened * 2 >= tried, || {
         format!("the fault was triggered in only {happened} of {tried} cases")
     });
     Ok(report)
 }
 
-/// Writes the samples concurrently, because each has to wait for an idle log.
-async fn write_samples(
+/// Creates the sample data directories concurrently, because each waits for its Raft log to go idle.
+async fn create_sample_dirs(
     server: &Path,
     scratch: &ScratchDir,
-    plan: &Plan,
+    plan: &DataDirTestPlan,
     report: &mut Report,
 ) -> anyhow::Result<BTreeMap<SampleKind, CaseRunner>> {
     let timeout = NODE_TIMEOUT * plan.patience;
     let (mut all, mut taken) = (BTreeMap::new(), Vec::new());
     for shape in &plan.on {
         let nodes = if shape.is_single_node() { 1 } else { 3 };
-        let specs = Cluster::specs(server, nodes, &scratch.path().join(shape.to_string()))?;
-        // The next sample must get other ports.
+        let specs = Cluster::node_specs(server, nodes, &scratch.path().join(shape.to_string()))?;
+        // Reserve these ports, so that the nodes of the next sample directory get different ones.
         for spec in &specs {
             taken.push(TcpListener::bind(spec.address())?);
         }
@@ -146,7 +148,7 @@ async fn write_samples(
     }
     drop(taken);
     let write = |(shape, specs)| {
-        let bench = async move { CaseRunner::new(Sample::write(specs, shape).await?, timeout).await };
+        let bench = async move { CaseRunner::new(SampleDataDirs::write(specs, shape).await?, timeout).await };
         (shape, tokio::spawn(bench))
     };
     let tasks: Vec<_> = all.into_iter().map(write).collect();
@@ -154,8 +156,8 @@ async fn write_samples(
     for (shape, task) in tasks {
         let bench = task
             .await?
-            .with_context(|| format!("failed to create sample {shape}"))?;
-        report.add_measurement(&format!("data directory {shape}"), bench.sample());
+            .with_context(|| format!("failed to create the sample data directory {shape}"))?;
+        report.add_measurement(&format!("data directory {shape}"), bench.sample_dirs());
         benches.insert(shape, bench);
     }
     Ok(benches)
@@ -164,38 +166,41 @@ async fn write_samples(
 /// Returns the cases that the plan requests and this machine supports, in seeded order.
 async fn select_cases(
     benches: &mut BTreeMap<SampleKind, CaseRunner>,
-    plan: &Plan,
+    plan: &DataDirTestPlan,
     report: &mut Report,
-) -> anyhow::Result<Vec<Case>> {
+) -> anyhow::Result<Vec<FaultCase>> {
     let can_trace = strace::is_available();
     if !can_trace {
         report.add_measurement(
             "SKIPPED",
-            "system call failures, because strace is missing or not permitted to trace",
+            "system call fault injection needs strace and permission to trace",
         );
     }
-    let can_forbid = trial::unprivileged_wrapper().is_some();
+    let can_forbid = runner::unprivileged_wrapper().is_some();
     if !can_forbid {
         report.add_measurement(
             "SKIPPED",
-            "unreadable files, because setpriv cannot drop root privileges",
+            "file permission tests need setpriv to drop root privileges",
         );
     }
     let mut cases = Vec::new();
     for (shape, bench) in benches {
-        let mut faults = case::file_faults(bench.sample().image());
+        let mut faults = case::file_faults(bench.sample_dirs().image());
         faults.retain(|fault| can_forbid || !matches!(fault, Fault::Unreadable(_)));
         if can_trace {
             faults.extend(bench.startup_syscall_faults().await?);
         }
-        cases.extend(faults.into_iter().map(|fault| Case { shape: *shape, fault }));
+        cases.extend(faults.into_iter().map(|fault| FaultCase {
+            sample_kind: *shape,
+            fault,
+        }));
     }
     if !plan.only.is_empty() {
         cases.retain(|case| {
             plan.only
                 .iter()
-                .any(|pattern| case::matches(pattern, &case.to_string()))
+                .any(|pattern| case::matches_glob(pattern, &case.to_string()))
         });
     }
-    Ok(case::interleave(cases, plan.seed))
+    Ok(case::shuffle_and_interleave(cases, plan.seed))
 }

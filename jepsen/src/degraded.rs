@@ -1,4 +1,4 @@
-//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`Condition`].
+//! Tests a degraded cluster: HTTP clients, released SDKs and the CLI use every node under each [`DegradedCondition`].
 //!
 //! Three invariants are checked. An operation returns the same result as on a healthy cluster, an error, or a stale
 //! response that the state of its node allows. No acknowledged write, history row or backup is lost. Within 90 s after
@@ -8,15 +8,15 @@ mod commands;
 mod condition;
 mod dns;
 mod http;
-mod ledger;
+mod write_tracker;
 mod probes;
 mod repair;
 mod revocation;
-mod schedules;
+mod runner;
+mod scheduled_jobs;
 mod sdks;
 mod session;
 mod testbed;
-mod trial;
 
 use std::path::{Path, PathBuf};
 
@@ -26,22 +26,22 @@ use loadtest::content::SeededRng;
 use loadtest::process::ScratchDir;
 use tokio::time::Instant;
 
-pub use self::condition::Condition;
-use self::testbed::Template;
-use crate::chaos::fresh_seed;
+pub use self::condition::DegradedCondition;
+use self::testbed::InitialData;
+use crate::chaos::seed_from_clock;
 use crate::chaos::network::PartitionMethod;
 use crate::sdk::SDKS;
 use crate::verdict::{Report, log_progress};
 
-/// Parameters of the scenario.
+/// Parameters of the degraded cluster scenario.
 #[derive(Debug, Clone, clap::Args)]
-pub struct Plan {
+pub struct DegradedPlan {
     /// Seed for the node roles, the revocation type and the order of the conditions [default: random].
     #[arg(long)]
     pub seed: Option<u64>,
-    /// Run only these conditions.
+    /// Test only these degraded conditions.
     #[arg(long, value_enum, value_delimiter = ',')]
-    pub only: Vec<Condition>,
+    pub only: Vec<DegradedCondition>,
     /// Run only this many conditions, chosen by the seed.
     #[arg(long)]
     pub count: Option<usize>,
@@ -54,7 +54,7 @@ pub struct Plan {
     /// Path to libfaketimeMT.so.1, from the Debian package faketime.
     #[arg(long, default_value = "/usr/lib/x86_64-linux-gnu/faketime/libfaketimeMT.so.1")]
     pub library: PathBuf,
-    /// Enable this seeded bug in a server built with the `seeded-bugs` feature. The run must then fail.
+    /// Enable this injected bug in a server built with the `seeded-bugs` feature. The run must then fail.
     #[arg(long, value_parser = ["never-lagging", "revoked-writes", "clock-trusted"])]
     pub bug: Option<String>,
     /// How to simulate network partitions.
@@ -62,10 +62,10 @@ pub struct Plan {
     pub network: PartitionMethod,
 }
 
-/// Runs one trial for each condition, each on a new cluster.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+/// Tests each degraded condition on a new cluster.
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &DegradedPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("degraded");
-    let seed = plan.seed.unwrap_or_else(fresh_seed);
+    let seed = plan.seed.unwrap_or_else(seed_from_clock);
     report.add_measurement("seed", seed);
     if plan.network != PartitionMethod::Namespaces
         || !rustix::process::geteuid().is_root()
@@ -76,11 +76,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         );
         return Ok(report);
     }
-    let template = Template::create(server, &scratch.path().join("template")).await?;
+    let template = InitialData::create(server, &scratch.path().join("template")).await?;
     for condition in select_conditions(plan, seed) {
         let (started, directory) = (Instant::now(), scratch.path().join(condition.to_string()));
-        let dice = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
-        let result = Box::pin(trial::run(&template, &directory, plan, condition, dice))
+        let rng = SeededRng::new(seed.wrapping_mul(100).wrapping_add(condition as u64));
+        let result = Box::pin(runner::run(&template, &directory, plan, condition, rng))
             .await
             .with_context(|| format!("{condition} with seed {seed}"))?;
         let summary = format!(
@@ -100,13 +100,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     Ok(report)
 }
 
-fn select_conditions(plan: &Plan, seed: u64) -> Vec<Condition> {
+fn select_conditions(plan: &DegradedPlan, seed: u64) -> Vec<DegradedCondition> {
     let mut conditions = match plan.only.is_empty() {
-        true => Condition::value_variants().to_vec(),
+        true => DegradedCondition::value_variants().to_vec(),
         false => plan.only.clone(),
     };
-    let mut dice = SeededRng::new(seed);
-    conditions.sort_by_cached_key(|_| dice.next_u64());
+    let mut rng = SeededRng::new(seed);
+    conditions.sort_by_cached_key(|_| rng.next_u64());
     conditions.truncate(plan.count.unwrap_or(usize::MAX));
     conditions
 }

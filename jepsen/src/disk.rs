@@ -17,7 +17,7 @@ use anyhow::Context as _;
 use rustix::fs::{FallocateFlags, fallocate, statvfs};
 use rustix::ioctl::{Setter, ioctl, opcode};
 
-/// Size of an image. The file is sparse, so it takes only the space that is written.
+/// Size of a disk image. The file is sparse, so it takes only the space that is written.
 const IMAGE_BYTES: u64 = 2 << 30;
 
 /// File that fills the disk.
@@ -29,7 +29,7 @@ const UNMOUNT_TIMEOUT: Duration = Duration::from_secs(5);
 /// `EXT4_GOING_FLAGS_NOLOGFLUSH`: shut down immediately without flushing data or the journal.
 const NO_LOG_FLUSH: u32 = 2;
 
-/// A mounted image. It is unmounted and deleted when this is dropped.
+/// A mounted disk image. It is unmounted and deleted when this is dropped.
 #[derive(Debug)]
 pub struct Disk {
     image: PathBuf,
@@ -70,7 +70,7 @@ impl Disk {
     /// real power failure.
     pub fn cut_power(&self) -> anyhow::Result<()> {
         let root = File::open(&self.mount_point)?;
-        shutdown(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
+        shut_down_file_system(&root).with_context(|| format!("FS_IOC_SHUTDOWN on {}", self.mount_point.display()))
     }
 
     /// Unmounts the disk and mounts it again, with the data that survived the cut. No process may use it.
@@ -90,8 +90,8 @@ impl Disk {
         Ok(())
     }
 
-    /// Frees the space again. Succeeds if the disk was not filled.
-    pub fn free_space(&self) -> io::Result<()> {
+    /// Deletes the filler file. Succeeds if the disk was not filled.
+    pub fn remove_filler(&self) -> io::Result<()> {
         match std::fs::remove_file(self.mount_point.join(FILLER_FILE)) {
             Err(error) if error.kind() != io::ErrorKind::NotFound => Err(error),
             _ => Ok(()),
@@ -191,11 +191,11 @@ pub fn run_to_completion(command: &mut Command) -> anyhow::Result<()> {
 }
 
 /// `FS_IOC_SHUTDOWN`: number 125 of group `X`. The flags are passed by reference.
-fn shutdown(root: &File) -> io::Result<()> {
+fn shut_down_file_system(root: &File) -> io::Result<()> {
     const SHUTDOWN: rustix::ioctl::Opcode = opcode::read::<u32>(b'X', 125);
     #[expect(
         unsafe_code,
-        reason = "an ioctl has no safe form; opcode and argument are those of ext4"
+        reason = "ioctl has no safe wrapper; the opcode and argument match ext4's definition"
     )]
     // SAFETY: the request reads one u32 through the pointer, which is valid during the call.
     let done = unsafe { ioctl(root, Setter::<SHUTDOWN, u32>::new(NO_LOG_FLUSH)) };
@@ -222,10 +222,10 @@ mod tests {
             (stat.f_bavail * stat.f_frsize) >> 20
         };
         let before = free_mib();
-        disk.free_space().expect("nothing to remove");
+        disk.remove_filler().expect("nothing to remove");
         disk.fill(20 << 20).expect("fill");
         assert!(free_mib() <= 20, "{} MiB are free", free_mib());
-        disk.free_space().expect("remove");
+        disk.remove_filler().expect("remove");
         assert!(free_mib() + 1 >= before);
     }
 

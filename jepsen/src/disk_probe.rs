@@ -11,36 +11,36 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-use crate::verdict::Durations;
+use crate::verdict::DurationSamples;
 
-/// The block that is written before each sync.
+/// The block that is written before each fsync.
 const BLOCK: [u8; 4096] = [7; 4096];
 
-/// Pause between two syncs.
+/// Pause between two fsyncs.
 const PROBE_INTERVAL: Duration = Duration::from_millis(25);
 
-/// Writes and syncs a small file repeatedly, until this is dropped.
+/// Writes and fsyncs a small file repeatedly, until this is dropped.
 #[derive(Debug)]
 pub struct DiskProbe {
-    shared: Arc<Shared>,
+    shared: Arc<ProbeState>,
     thread: Option<JoinHandle<()>>,
 }
 
 #[derive(Debug, Default)]
-struct Shared {
+struct ProbeState {
     stop: AtomicBool,
-    samples: Mutex<Samples>,
+    samples: Mutex<FsyncSamples>,
 }
 
 #[derive(Debug, Default)]
-struct Samples {
+struct FsyncSamples {
     finished: Vec<(Instant, Duration)>,
-    /// When the sync in progress began.
-    begun: Option<Instant>,
+    /// When the fsync in progress began.
+    in_flight_since: Option<Instant>,
 }
 
-impl Shared {
-    fn samples(&self) -> std::sync::MutexGuard<'_, Samples> {
+impl ProbeState {
+    fn samples(&self) -> std::sync::MutexGuard<'_, FsyncSamples> {
         self.samples.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -51,16 +51,16 @@ impl DiskProbe {
         let file = File::create(directory.join("disk-probe"))?;
         file.write_all_at(&BLOCK, 0)?;
         file.sync_all()?;
-        let shared = Arc::new(Shared::default());
+        let shared = Arc::new(ProbeState::default());
         let of_thread = Arc::clone(&shared);
-        let thread = std::thread::spawn(move || probe(&file, &of_thread));
+        let thread = std::thread::spawn(move || run_fsync_loop(&file, &of_thread));
         Ok(Self {
             shared,
             thread: Some(thread),
         })
     }
 
-    /// Duration of the longest sync that overlapped this period, including one in progress; zero if there was none.
+    /// Duration of the longest fsync that overlapped this period, including one in progress; zero if there was none.
     #[must_use]
     pub fn slowest_sync(&self, from: Instant, to: Instant) -> Duration {
         let samples = self.shared.samples();
@@ -68,18 +68,18 @@ impl DiskProbe {
             .finished
             .iter()
             .filter(|(started, taken)| *started <= to && *started + *taken >= from);
-        let under_way = samples.begun.map(|started| started.elapsed());
+        let in_flight = samples.in_flight_since.map(|started| started.elapsed());
         finished
             .map(|(_, taken)| *taken)
-            .chain(under_way)
+            .chain(in_flight)
             .max()
             .unwrap_or_default()
     }
 
-    /// All syncs so far.
+    /// Returns the durations of all completed fsyncs.
     #[must_use]
-    pub fn durations(&self) -> Durations {
-        let mut durations = Durations::default();
+    pub fn fsync_durations(&self) -> DurationSamples {
+        let mut durations = DurationSamples::default();
         self.shared
             .samples()
             .finished
@@ -89,13 +89,13 @@ impl DiskProbe {
     }
 }
 
-fn probe(file: &File, shared: &Shared) {
+fn run_fsync_loop(file: &File, shared: &ProbeState) {
     while !shared.stop.load(Ordering::Relaxed) {
         let started = Instant::now();
-        shared.samples().begun = Some(started);
+        shared.samples().in_flight_since = Some(started);
         let done = file.write_all_at(&BLOCK, 0).and_then(|()| file.sync_data());
         let mut samples = shared.samples();
-        samples.begun = None;
+        samples.in_flight_since = None;
         samples.finished.push((started, started.elapsed()));
         drop(samples);
         if done.is_err() {
@@ -126,10 +126,10 @@ mod tests {
         let scratch = ScratchDir::new(None, "jepsen-probe").expect("scratch");
         let from = Instant::now();
         let probe = DiskProbe::start(scratch.path()).expect("starts");
-        while probe.durations().count() < 3 {
+        while probe.fsync_durations().count() < 3 {
             std::thread::yield_now();
         }
-        let all = probe.durations().max();
+        let all = probe.fsync_durations().max();
         assert!(probe.slowest_sync(from, Instant::now()) >= all);
         assert!(all > Duration::ZERO);
     }

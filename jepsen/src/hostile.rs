@@ -33,15 +33,15 @@ mod wire;
 
 /// Parameters and requirements of the scenario.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct HostilePlan {
     /// Seed of all random choices.
     pub seed: u64,
-    /// Duration of each of the two rounds.
-    pub attacked: Duration,
+    /// Duration of each of the two attack rounds.
+    pub round_duration: Duration,
     /// Attacks to be run; all if empty.
     pub only: Vec<String>,
     /// Number of connections that send nothing.
-    pub silent: usize,
+    pub idle_connections: usize,
     /// Maximum p99 latency of the well-behaved clients during the attacks.
     pub p99_max: Duration,
 }
@@ -52,7 +52,7 @@ const BASELINE_DURATION: Duration = Duration::from_secs(8);
 const COOL_DOWN_PERIOD: Duration = Duration::from_secs(36);
 /// Maximum memory of the server at any time.
 const RSS_MAX_MIB: u64 = 768;
-/// Maximum additional memory after the second round, compared with that after the first.
+/// Maximum memory growth from the end of the first round to the end of the second.
 const GROWTH_MAX_MIB: u64 = 24;
 /// Maximum number of log lines about one attacker per minute.
 const LOG_LINES_PER_ATTACKER_MAX: usize = 4;
@@ -71,7 +71,7 @@ pub fn attack_names() -> Vec<&'static str> {
 }
 
 /// Runs two rounds of attacks against one server.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &HostilePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("hostile");
     report.add_measurement("seed", plan.seed);
     let spec = NodeSpec::standalone(
@@ -84,11 +84,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     node.start()?;
     node.wait_until_writable(START_TIMEOUT).await?;
     let http = node.spec.address();
-    loadtest::grpc::wait_until_open(&[http]).await?;
+    loadtest::grpc::wait_for_grpc_ports(&[http]).await?;
     let large = "x".repeat(LARGE_BYTES);
     let published = node.client(START_TIMEOUT).publish(LARGE_KEY, &large).await;
     anyhow::ensure!(
-        published.is_done(),
+        published.is_success(),
         "failed to publish a config of {LARGE_BYTES} bytes: {published:?}"
     );
 
@@ -121,7 +121,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     sleep(BASELINE_DURATION).await;
     let mut memory = MemoryMonitor::default();
     memory.measure(&node)?;
-    report.add_measurement("RSS before", format!("{} MiB", memory.now_mib));
+    report.add_measurement("RSS before", format!("{} MiB", memory.current_mib));
     let mut left = Vec::new();
     let mut counts: Vec<(Attack, Arc<AtomicU64>)> = selected_attacks(plan);
     for round in 1..=2 {
@@ -129,20 +129,20 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         run_attack_round(&node, plan, round, &mut counts, &mut memory).await?;
         set_under_attack(&diaries, false);
         memory.watch(&node, Instant::now() + COOL_DOWN_PERIOD).await?;
-        left.push(memory.now_mib);
+        left.push(memory.current_mib);
         log_progress(format!(
-            "round {round}: {} MiB now, {} MiB peak",
-            memory.now_mib, memory.most_mib
+            "server RSS after round {round}: {} MiB, peak {} MiB",
+            memory.current_mib, memory.peak_mib
         ));
     }
     diaries
         .iter()
-        .for_each(|(_, diary)| diary.ends.store(true, Ordering::Relaxed));
+        .for_each(|(_, diary)| diary.stop.store(true, Ordering::Relaxed));
     while clients.join_next().await.is_some() {}
 
-    report.add_measurement("peak RSS", format!("{} MiB", memory.most_mib));
-    report.add_measurement("RSS after each round", format!("{left:?} MiB"));
-    check_memory(&mut report, &left, memory.most_mib);
+    report.add_measurement("peak RSS", format!("{} MiB", memory.peak_mib));
+    report.add_measurement("server RSS after each attack round", format!("{left:?} MiB"));
+    check_memory(&mut report, &left, memory.peak_mib);
     for (name, diary) in &diaries {
         check_clients(&mut report, name, diary, plan.p99_max);
     }
@@ -159,14 +159,14 @@ fn set_under_attack(diaries: &[(&str, Arc<ClientRecorder>)], is: bool) {
     diaries.for_each(|(_, diary)| diary.under_attack.store(is, Ordering::Relaxed));
 }
 
-fn selected_attacks(plan: &Plan) -> Vec<(Attack, Arc<AtomicU64>)> {
+fn selected_attacks(plan: &HostilePlan) -> Vec<(Attack, Arc<AtomicU64>)> {
     let attacks = ATTACKS.iter().copied();
     let chosen =
         attacks.filter(|attack| plan.only.is_empty() || plan.only.iter().any(|name| name == attack.name));
     chosen.map(|attack| (attack, Arc::default())).collect()
 }
 
-/// Loopback address of an attack.
+/// Returns the loopback source address from which an attack connects.
 fn attack_source_address(attack: &str) -> Ipv4Addr {
     let place = ATTACKS.iter().position(|known| known.name == attack);
     Ipv4Addr::new(
@@ -179,24 +179,24 @@ fn attack_source_address(attack: &str) -> Ipv4Addr {
 
 async fn run_attack_round(
     node: &Node,
-    plan: &Plan,
+    plan: &HostilePlan,
     round: u64,
     counts: &mut [(Attack, Arc<AtomicU64>)],
     memory: &mut MemoryMonitor,
 ) -> anyhow::Result<()> {
-    let until = Instant::now() + plan.attacked;
-    let mut dice = SeededRng::new(plan.seed + round);
+    let until = Instant::now() + plan.round_duration;
+    let mut rng = SeededRng::new(plan.seed + round);
     let mut strangers = JoinSet::new();
     for (attack, done) in counts.iter() {
         let stage = AttackContext {
             from: attack_source_address(attack.name),
             to: loadtest::grpc::grpc_address(node.spec.address()),
             until,
-            silent: plan.silent,
+            idle_connections: plan.idle_connections,
             busy_key: "listened-0".to_owned(),
             done: Arc::clone(done),
         };
-        strangers.spawn(stage.run_attack(attack.name, dice.next_u64()));
+        strangers.spawn(stage.run_attack(attack.name, rng.next_u64()));
     }
     memory.watch(node, until).await?;
     // A client that is waiting for a write may need two seconds more.
@@ -207,15 +207,15 @@ async fn run_attack_round(
 /// Resident memory of the server.
 #[derive(Debug, Default)]
 struct MemoryMonitor {
-    now_mib: u64,
-    most_mib: u64,
+    current_mib: u64,
+    peak_mib: u64,
 }
 
 impl MemoryMonitor {
     fn measure(&mut self, node: &Node) -> anyhow::Result<()> {
         let pids: Vec<u32> = node.pid().into_iter().collect();
-        self.now_mib = procfs::usage(&pids)?.rss_bytes >> 20;
-        self.most_mib = self.most_mib.max(self.now_mib);
+        self.current_mib = procfs::usage(&pids)?.rss_bytes >> 20;
+        self.peak_mib = self.peak_mib.max(self.current_mib);
         Ok(())
     }
 
@@ -245,18 +245,21 @@ fn check_memory(report: &mut Report, left: &[u64], most_mib: u64) {
 
 fn check_clients(report: &mut Report, name: &str, diary: &ClientRecorder, p99_max: Duration) {
     let found = diary.results();
-    report.add_measurement(&format!("{name}, quiet"), &found.quiet);
-    report.add_measurement(&format!("{name}, under attack"), &found.attacked);
+    report.add_measurement(&format!("{name}, quiet"), &found.baseline);
+    report.add_measurement(&format!("{name}, under attack"), &found.under_attack);
     report.add_measurement(&format!("{name}, errors"), found.errors.len());
     for error in &found.errors {
         report.add_violation(error.clone());
     }
-    let p99 = found.attacked.percentile(99);
+    let p99 = found.under_attack.percentile(99);
     if p99 > p99_max {
         report.add_violation(format!("{name}: p99 of {} ms under attack", p99.as_millis()));
     }
-    report.require(found.attacked.count() >= 100, || {
-        format!("{name}: only {} requests under attack", found.attacked.count())
+    report.mark_inconclusive_unless(found.under_attack.count() >= 100, || {
+        format!(
+            "{name}: only {} requests completed during the attacks",
+            found.under_attack.count()
+        )
     });
 }
 
@@ -267,21 +270,23 @@ fn check_log(report: &mut Report, log: &str, counts: &[(Attack, Arc<AtomicU64>)]
     }
     for (attack, done) in counts {
         let done = done.load(Ordering::Relaxed);
-        // Includes the character after the address. Otherwise the address ending in 1 would be found in one ending in
-        // 10.
+        // Include the trailing colon, so that an address ending in `.1` does not match one ending in `.10`.
         let who = format!("{}:", attack_source_address(attack.name));
         let lines: Vec<&str> = log.lines().filter(|line| line.contains(&who)).collect();
-        let first = lines.first().copied().unwrap_or("not mentioned in the log");
+        let first = lines.first().copied().unwrap_or("the server log does not mention this attacker");
         report.add_measurement(
             attack.name,
             format!("{done} times, {} lines: {first}", lines.len()),
         );
-        report.require(done > 0, || format!("attack {} was not executed", attack.name));
+        report.mark_inconclusive_unless(done > 0, || format!("attack {} was not executed", attack.name));
         if attack.logged && lines.is_empty() {
-            report.add_violation(format!("{}: the log does not identify the source", attack.name));
+            report.add_violation(format!(
+                "{}: the log does not contain the attacker's address",
+                attack.name
+            ));
         }
         if lines.len() > LOG_LINES_PER_ATTACKER_MAX {
-            report.add_violation(format!("{}: {} lines in the log", attack.name, lines.len()));
+            report.add_violation(format!("{}: too many log lines ({})", attack.name, lines.len()));
         }
     }
 }

@@ -10,12 +10,12 @@ use tokio::time::{Instant, sleep};
 
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, WriteOutcome, Writers};
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Number of writers. Each writes up to [`RATE`] times per second, and waits for each response.
 const WRITERS: usize = 16;
 
-/// Maximum number of writes per second and writer.
+/// Maximum number of writes per second per writer.
 const RATE: f64 = 50.0;
 
 /// Kills all `nodes` nodes `rounds` times under load. After each restart every node must have all acknowledged
@@ -31,30 +31,30 @@ pub async fn run(
     report.add_measurement("seed", seed);
     let mut cluster = Cluster::start_on_loopback(server, nodes, scratch.path()).await?;
     let ledger = Arc::new(Ledger::default());
-    let mut dice = SeededRng::new(seed);
-    let mut recoveries = Durations::default();
+    let mut rng = SeededRng::new(seed);
+    let mut recoveries = DurationSamples::default();
     for round in 1..=rounds {
-        let before = ledger.count(WriteOutcome::Done);
+        let before = ledger.count_with_outcome(WriteOutcome::Done);
         let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
-        sleep(Duration::from_millis(dice.next_in_range(1000, 3000))).await;
+        sleep(Duration::from_millis(rng.next_in_range(1000, 3000))).await;
         for node in &mut cluster.nodes {
             node.kill()?;
         }
         let killed = Instant::now();
         writers.stop().await;
-        if let Err(error) = cluster.repair(START_TIMEOUT).await {
+        if let Err(error) = cluster.restart_and_resume_all(START_TIMEOUT).await {
             report.add_violation(format!(
                 "round {round}: the cluster did not recover after kill -9 of all nodes: {error:#}"
             ));
             break;
         }
         recoveries.add(killed.elapsed());
-        let written = ledger.count(WriteOutcome::Done) - before;
+        let written = ledger.count_with_outcome(WriteOutcome::Done) - before;
         log_progress(format!(
             "round {round} of {rounds}: {written} acknowledged, recovered after {} ms",
             killed.elapsed().as_millis()
         ));
-        report.require(written > 0, || {
+        report.mark_inconclusive_unless(written > 0, || {
             format!("round {round}: nothing was acknowledged before the kill")
         });
     }
@@ -62,10 +62,10 @@ pub async fn run(
         report.add_violation(format!("after the last round: {error:#}"));
     }
     report.add_measurement("rounds", recoveries.count());
-    report.add_measurement("from kill to writes on all nodes", &recoveries);
-    ledger.check(&cluster.addresses(), &mut report).await;
-    report.require(recoveries.count() == rounds, || {
-        "not all rounds were completed".to_owned()
+    report.add_measurement("time from the kill until all nodes accept writes", &recoveries);
+    ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
+    report.mark_inconclusive_unless(recoveries.count() == rounds, || {
+        "not all kill-and-restart rounds were completed".to_owned()
     });
     Ok(report)
 }

@@ -21,13 +21,13 @@ const WRITER_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout of a write that measures a failover.
 const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Timeout of a read during the check.
+/// Timeout of a read that verifies a recorded write.
 const READ_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Maximum follower lag when the check begins.
+/// Maximum time for a follower to catch up before its data is verified.
 const CATCH_UP_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Number of concurrent reads per node during the check.
+/// Number of concurrent reads per node when the recorded writes are verified.
 const CHECK_CONCURRENCY: usize = 16;
 
 /// Outcome of a write.
@@ -45,7 +45,7 @@ pub enum WriteOutcome {
 #[derive(Debug, Clone)]
 struct LedgerEntry {
     number: u64,
-    said: WriteOutcome,
+    outcome: WriteOutcome,
     /// Index of the node that received the write.
     node: usize,
 }
@@ -54,16 +54,16 @@ struct LedgerEntry {
 #[derive(Debug, Default)]
 pub struct Ledger {
     next: AtomicU64,
-    lines: Mutex<Vec<LedgerEntry>>,
+    entries: Mutex<Vec<LedgerEntry>>,
 }
 
-/// Key and value of a write.
-fn key(number: u64) -> String {
+/// Returns the Data ID of the write with this number.
+fn data_id(number: u64) -> String {
     format!("ledger.{number}")
 }
 
-fn value(number: u64) -> String {
-    format!("value of write {number}, which no other write has")
+fn unique_content(number: u64) -> String {
+    format!("unique value of write {number}")
 }
 
 impl Ledger {
@@ -73,29 +73,36 @@ impl Ledger {
     /// then ignores it, which is correct, since no client received an acknowledgement.
     pub async fn write(&self, client: &mut Client, node: usize) -> WriteOutcome {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
-        let said = match client.publish(&key(number), &value(number)).await {
+        let outcome = match client.publish(&data_id(number), &unique_content(number)).await {
             Outcome::Done(()) => WriteOutcome::Done,
             Outcome::Refused(_) => WriteOutcome::Refused,
             Outcome::Unknown(_) => WriteOutcome::Unknown,
         };
-        self.lines
+        self.entries
             .lock()
             .unwrap_or_else(PoisonError::into_inner)
-            .push(LedgerEntry { number, said, node });
-        said
+            .push(LedgerEntry {
+                number,
+                outcome,
+                node,
+            });
+        outcome
     }
 
     /// Number of writes with this outcome.
     #[must_use]
-    pub fn count(&self, output: WriteOutcome) -> usize {
+    pub fn count_with_outcome(&self, output: WriteOutcome) -> usize {
         self.entries_snapshot()
             .iter()
-            .filter(|line| line.said == output)
+            .filter(|line| line.outcome == output)
             .count()
     }
 
     fn entries_snapshot(&self) -> Vec<LedgerEntry> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        self.entries
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
+            .clone()
     }
 
     /// Waits until all started writes are recorded, for slightly longer than a writer's timeout.
@@ -109,9 +116,9 @@ impl Ledger {
 
     /// Reads every write locally from every node, and reports writes that are missing, wrong, or present although
     /// rejected. A follower has 10 s to catch up. Also adds the counts to the report.
-    pub async fn check(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
+    pub async fn verify_on_nodes(self: &Arc<Self>, addresses: &[SocketAddr], report: &mut Report) {
         let lines = Arc::new(self.entries_snapshot());
-        let of = |output| lines.iter().filter(|line| line.said == output).count();
+        let of = |output| lines.iter().filter(|line| line.outcome == output).count();
         report.add_measurement(
             "writes",
             format!(
@@ -159,10 +166,10 @@ async fn check_entries(lines: Vec<LedgerEntry>, address: SocketAddr, deadline: I
             let finding = check_entry(&mut client, &line).await;
             // Retry only writes that are still missing on this node, since they may yet arrive.
             match finding {
-                Some(Discrepancy { waits: true, .. }) if Instant::now() < deadline => {
+                Some(Discrepancy { is_pending: true, .. }) if Instant::now() < deadline => {
                     sleep(Duration::from_millis(50)).await
                 }
-                Some(finding) => break findings.push(finding.what),
+                Some(finding) => break findings.push(finding.description),
                 None => break,
             }
         }
@@ -176,10 +183,10 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
     let mut client = Client::new(address, READ_TIMEOUT);
     for LedgerEntry { number, node, .. } in lines {
         let deadline = Instant::now() + CATCH_UP_TIMEOUT;
-        let mut times = client.write_count(&key(*number)).await;
-        while !times.is_done() && Instant::now() < deadline {
+        let mut times = client.history_count(&data_id(*number)).await;
+        while !times.is_success() && Instant::now() < deadline {
             sleep(Duration::from_millis(50)).await;
-            times = client.write_count(&key(*number)).await;
+            times = client.history_count(&data_id(*number)).await;
         }
         match times {
             Outcome::Done(0 | 1) => {}
@@ -187,8 +194,8 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
                 "write {number}, sent once to node {}, was applied {times} times",
                 node + 1
             )),
-            Outcome::Refused(why) | Outcome::Unknown(why) => {
-                report.mark_inconclusive(format!("failed to read the history of write {number}: {why}"));
+            Outcome::Refused(reason) | Outcome::Unknown(reason) => {
+                report.mark_inconclusive(format!("failed to read the history of write {number}: {reason}"));
                 return;
             }
         }
@@ -196,37 +203,41 @@ async fn check_applied_once(lines: &[LedgerEntry], address: SocketAddr, report: 
 }
 
 struct Discrepancy {
-    what: String,
-    /// True if the write may still arrive.
-    waits: bool,
+    description: String,
+    /// Whether the missing write may still be replicated to this node.
+    is_pending: bool,
 }
 
 async fn check_entry(client: &mut Client, line: &LedgerEntry) -> Option<Discrepancy> {
-    let LedgerEntry { number, said, node } = line;
-    let found = client.get(&key(*number), false).await;
+    let LedgerEntry {
+        number,
+        outcome,
+        node,
+    } = line;
+    let found = client.get(&data_id(*number), false).await;
     let sent_to = node + 1;
-    match (said, found) {
-        (_, Outcome::Done(Some(found))) if found != value(*number) => Some(Discrepancy {
-            what: format!("write {number} (sent to node {sent_to}) reads {found:?}"),
-            waits: false,
+    match (outcome, found) {
+        (_, Outcome::Done(Some(found))) if found != unique_content(*number) => Some(Discrepancy {
+            description: format!("write {number} (sent to node {sent_to}) was read back as {found:?}"),
+            is_pending: false,
         }),
         (WriteOutcome::Refused, Outcome::Done(Some(_))) => Some(Discrepancy {
-            what: format!("write {number} was rejected by node {sent_to} but was applied"),
-            waits: false,
+            description: format!("write {number} was rejected by node {sent_to} but was applied"),
+            is_pending: false,
         }),
         (WriteOutcome::Done, Outcome::Done(None)) => Some(Discrepancy {
-            what: format!("write {number} was acknowledged by node {sent_to} but is missing"),
-            waits: true,
+            description: format!("write {number} was acknowledged by node {sent_to} but is missing"),
+            is_pending: true,
         }),
-        (WriteOutcome::Done, Outcome::Refused(why) | Outcome::Unknown(why)) => Some(Discrepancy {
-            what: format!("failed to read acknowledged write {number}: {why}"),
-            waits: true,
+        (WriteOutcome::Done, Outcome::Refused(reason) | Outcome::Unknown(reason)) => Some(Discrepancy {
+            description: format!("failed to read acknowledged write {number}: {reason}"),
+            is_pending: true,
         }),
         _ => None,
     }
 }
 
-/// Clients that write to the ledger until they are stopped.
+/// Clients that publish unique configs and record the outcomes until they are stopped.
 #[derive(Debug)]
 pub struct Writers {
     stop: Arc<AtomicBool>,
@@ -284,7 +295,7 @@ pub async fn time_to_first_acknowledged_write(
     timeout: Duration,
 ) -> Option<Duration> {
     const PROBE_INTERVAL: Duration = Duration::from_millis(20);
-    let (answered, mut answers) = tokio::sync::mpsc::channel(1);
+    let (answered, mut responses) = tokio::sync::mpsc::channel(1);
     let mut due = Instant::now();
     let deadline = since + timeout;
     for turn in 0_usize.. {
@@ -299,7 +310,7 @@ pub async fn time_to_first_acknowledged_write(
         });
         due += PROBE_INTERVAL;
         tokio::select! {
-            at = answers.recv() => return at.map(|at| at - since),
+            at = responses.recv() => return at.map(|at| at - since),
             () = sleep_until(due) => {}
         }
         if Instant::now() > deadline {

@@ -15,12 +15,12 @@ use tokio::time::{Instant, sleep};
 /// of one minute, so twice the limit reaches it after about 45 s.
 const RAMP_UP_TIMEOUT: Duration = Duration::from_secs(240);
 
-/// Load that continues until this is dropped.
+/// Background CPU load, which stops on drop.
 #[derive(Debug)]
 pub struct BackgroundLoad {
     spinners: Vec<JoinHandle<()>>,
     stop: Arc<AtomicBool>,
-    /// A command that is repeated. It is killed with its process group.
+    /// The shell command that generates load in a loop. It is killed with its process group.
     _command: Option<Child>,
 }
 

@@ -13,9 +13,9 @@ use jepsen::chaos::faults::FaultGroup;
 use jepsen::chaos::network::{self, PartitionMethod};
 use jepsen::verdict::{Report, Verdict, log_progress};
 use jepsen::{
-    announcement, chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, logins,
-    naming, old_version_crash, pause_leader, power_cut, quiet_year, restored_copy, scale, scheduled_release,
-    seeded, small_volume, stale_data_dirs, syncs, upgrade,
+    chaos, data_dir, degraded, errors, first_starts, hostile, kill_all, leader_kill, auth_rollout, naming,
+    old_version_crash, pause_leader, power_cut, year_simulation, restored_data_dir, scale, scheduled_release,
+    injected_bugs, small_volume, stale_data_dirs, fsync_trace, three_node_example, upgrade,
 };
 
 /// Black-box fault-injection tests against real server processes.
@@ -40,25 +40,25 @@ struct Arguments {
 
 #[derive(Debug, Subcommand)]
 enum Scenario {
-    /// Run the three-node config example of the r-nacos announcement: publish and read on each node.
+    /// Run r-nacos' documented three-node config example: publish and read on each node.
     Announcement {
-        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
+        /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// Run the three-node naming example of the r-nacos announcement: register and list on each node.
+    /// Run r-nacos' documented three-node naming example: register and list on each node.
     NamingAnnouncement {
-        /// Use the ports from the announcement (8848 to 8850, 9848 to 9850) instead of free ports.
+        /// Use the ports of the r-nacos example (8848 to 8850, 9848 to 9850) instead of free ports.
         #[arg(long)]
         own_ports: bool,
     },
-    /// Inject seeded faults while instances register, move and deregister; check that exactly the live ones are listed.
+    /// Inject random faults while instances register, move and deregister; check that exactly the live ones are listed.
     Naming(NamingArguments),
     /// Test a degraded cluster: full or stalled disks, broken links, clock skew, corrupt members (requires root).
-    Degraded(degraded::Plan),
+    Degraded(degraded::DegradedPlan),
     /// Start servers with empty data directories on a busy machine; check that each serves its acknowledged writes.
     FirstStarts {
-        /// Number of starts.
+        /// Number of server starts to test.
         #[arg(long, default_value_t = 30)]
         count: usize,
         /// Background load: `spin:N`, `none`, or a shell command to run repeatedly.
@@ -72,7 +72,7 @@ enum Scenario {
     LeaderKill(LeaderKillArguments),
     /// Kill the leader at the scheduled time of a change; check that the change is published exactly once.
     GivenTime {
-        /// Number of kills.
+        /// Number of times to kill the leader.
         #[arg(long, default_value_t = 100)]
         count: usize,
         /// Maximum clock skew between the nodes, in seconds. Requires libfaketime.
@@ -86,9 +86,9 @@ enum Scenario {
         seed: u64,
     },
     /// Kill all nodes simultaneously under load; check that no acknowledged write is lost.
-    KillAll(RoundsArguments),
+    KillAll(CrashAllArguments),
     /// Like kill-all, but also discard unsynced data (requires root and loop devices).
-    PowerCut(RoundsArguments),
+    PowerCut(CrashAllArguments),
     /// Repeatedly fill a data volume with configs and free it by deleting them (requires root).
     SmallVolume {
         /// Volume sizes in MiB; one run per size.
@@ -100,7 +100,7 @@ enum Scenario {
     },
     /// Pause a leader with queued requests; check that the writes it acknowledges after resuming are durable.
     PauseLeader {
-        /// Number of pauses.
+        /// Number of times to pause the leader.
         #[arg(long, default_value_t = 5)]
         rounds: usize,
         /// Duration of each pause, in seconds.
@@ -120,38 +120,37 @@ enum Scenario {
     Upgrade(UpgradeArguments),
     /// Upgrade a cluster of an older version, then enforce authentication; check that no application is rejected.
     Logins {
-        /// Binary of the older version.
+        /// Path to the server binary of the older version.
         #[arg(long, value_name = "OLD_BINARY")]
         from: PathBuf,
         /// Multiplier for request timeouts. Increase it on slow machines.
         #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=20))]
         patience: u32,
     },
-    /// Start old members after a recovery, an outdated copy of a data directory, and a duplicate node; check that the
-    /// others keep serving.
+    /// Start nodes with stale or duplicated data directories; check that the rest of the cluster keeps serving.
     OldFolders,
     /// Restore an outdated copy of a node's data directory; check that no data is lost, or that the cluster reports the
     /// loss.
     PutBack,
     /// Kill a node of an older version under full load; check that this version opens its data directory intact.
-    OldCrash(old_version_crash::Plan),
+    OldCrash(old_version_crash::CrashUpgradePlan),
     /// Corrupt each file of a data directory and fail each startup system call; check that no data is lost or served
     /// incorrectly.
-    Folder(data_dir::Plan),
+    Folder(data_dir::DataDirTestPlan),
     /// Simulate a year with few writes; check that disk and memory usage stay proportional to the data (requires
     /// faketime).
-    QuietYear(quiet_year::Plan),
+    QuietYear(year_simulation::YearSimulationPlan),
     /// Use strace to check that a majority syncs before each response, and count the writes per sync.
     Syncs,
-    /// Inject seeded faults while clients read, write and compare-and-set registers; check linearizability.
+    /// Inject random faults while clients read, write and compare-and-set registers; check linearizability.
     Chaos(ChaosArguments),
-    /// Check that chaos or naming detects each bug of a server built with `--features seeded-bugs`.
-    Seeded(SeededArguments),
+    /// Check that the chaos and naming scenarios detect each injected bug (needs `--features seeded-bugs`).
+    Seeded(InjectedBugsArguments),
     /// Send hostile traffic to the gRPC port; check that well-behaved clients are still served.
     Hostile(HostileArguments),
     /// Check that misconfigured servers report clear, actionable errors.
     Errors {
-        /// Run only these cases.
+        /// Run only these misconfiguration test cases.
         #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(errors::CASES))]
         only: Vec<String>,
     },
@@ -159,7 +158,7 @@ enum Scenario {
 
 #[derive(Debug, Args)]
 struct LeaderKillArguments {
-    /// Number of kills.
+    /// Number of times to kill the leader.
     #[arg(long, default_value_t = 50)]
     count: usize,
     /// Number of nodes.
@@ -178,7 +177,7 @@ struct LeaderKillArguments {
 
 #[derive(Debug, Args)]
 struct UpgradeArguments {
-    /// Binary of the older version.
+    /// Path to the server binary of the older version.
     #[arg(long, value_name = "OLD_BINARY")]
     from: PathBuf,
     /// Number of clients that write continuously.
@@ -190,7 +189,7 @@ struct UpgradeArguments {
     /// Number of gRPC clients that keep an instance registered and subscribe to its service.
     #[arg(long, default_value_t = 30)]
     clients: u32,
-    /// Seconds of load between two replacements.
+    /// Seconds of load between two node replacements.
     #[arg(long, default_value_t = 3.0)]
     seconds: f64,
     /// Multiplier for request timeouts. Increase it on slow machines.
@@ -280,7 +279,7 @@ struct HostileArguments {
     /// Seed for all random choices.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Duration of each of the two rounds, or of a flood, in seconds.
+    /// Duration of each of the two attack rounds, or of a request flood, in seconds.
     #[arg(long, default_value_t = 30)]
     seconds: u64,
     /// Run only these attacks.
@@ -292,7 +291,7 @@ struct HostileArguments {
     /// Maximum p99 latency of well-behaved clients, in milliseconds [default: 1000; 50 with --case].
     #[arg(long)]
     p99: Option<u64>,
-    /// Run this overload case on three nodes instead of the attacks, with released SDKs as probes.
+    /// Instead of sending malicious traffic, run this overload test on three nodes, measured with real SDKs.
     #[arg(long, value_parser = hostile::overload::CASES, conflicts_with = "only")]
     case: Option<String>,
     /// Directory of the SDKs built by `tests/suites/sdk/run --prepare`.
@@ -304,9 +303,9 @@ struct HostileArguments {
 }
 
 #[derive(Debug, Args)]
-struct SeededArguments {
-    /// Test only these bugs.
-    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(seeded::BUGS.map(|bug| bug.name)))]
+struct InjectedBugsArguments {
+    /// Test only these injected bugs.
+    #[arg(long, value_parser = clap::builder::PossibleValuesParser::new(injected_bugs::BUGS.map(|bug| bug.name)))]
     only: Vec<String>,
     /// First seed [default: random].
     #[arg(long)]
@@ -326,8 +325,8 @@ struct SeededArguments {
 }
 
 #[derive(Debug, Args)]
-struct RoundsArguments {
-    /// Number of rounds.
+struct CrashAllArguments {
+    /// Number of times to crash and restart all nodes.
     #[arg(long, default_value_t = 5)]
     rounds: usize,
     /// Number of nodes.
@@ -395,9 +394,9 @@ fn try_main() -> anyhow::Result<u8> {
 
 async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     match scenario {
-        Scenario::Announcement { own_ports } => announcement::run(server, scratch, own_ports).await,
+        Scenario::Announcement { own_ports } => three_node_example::run(server, scratch, own_ports).await,
         Scenario::NamingAnnouncement { own_ports } => {
-            naming::announcement::run(server, scratch, own_ports).await
+            naming::three_node_example::run(server, scratch, own_ports).await
         }
         Scenario::Naming(naming) => run_naming_series(server, scratch, naming).await,
         Scenario::Degraded(plan) => degraded::run(server, scratch, &plan).await,
@@ -414,7 +413,7 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             seed,
         } => {
             let clocks = Duration::from_secs_f64(clocks);
-            let plan = scheduled_release::Plan {
+            let plan = scheduled_release::ScheduledReleasePlan {
                 count,
                 clocks,
                 library,
@@ -422,10 +421,10 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
             };
             scheduled_release::run(server, scratch, plan).await
         }
-        Scenario::KillAll(RoundsArguments { rounds, nodes, seed }) => {
+        Scenario::KillAll(CrashAllArguments { rounds, nodes, seed }) => {
             kill_all::run(server, scratch, nodes, rounds, seed).await
         }
-        Scenario::PowerCut(RoundsArguments { rounds, nodes, seed }) => {
+        Scenario::PowerCut(CrashAllArguments { rounds, nodes, seed }) => {
             power_cut::run(server, scratch, nodes, rounds, seed).await
         }
         Scenario::SmallVolume { size, rounds } => small_volume::run(server, scratch, &size, rounds).await,
@@ -435,26 +434,34 @@ async fn run(scenario: Scenario, server: &std::path::Path, scratch: &ScratchDir)
         Scenario::Scale { writers, rate } => scale::run(server, scratch, writers, rate).await,
         Scenario::Upgrade(upgrade) => run_upgrade(server, scratch, upgrade).await,
         Scenario::Logins { from, patience } => {
-            let from = older_binary(&from)?;
-            logins::run(server, scratch, &logins::Plan { from, patience }).await
+            let from = resolve_older_binary(&from)?;
+            auth_rollout::run(
+                server,
+                scratch,
+                &auth_rollout::AuthRolloutPlan {
+                    from,
+                    timeout_multiplier: patience,
+                },
+            )
+            .await
         }
         Scenario::OldFolders => stale_data_dirs::run(server, scratch).await,
-        Scenario::PutBack => restored_copy::run(server, scratch).await,
+        Scenario::PutBack => restored_data_dir::run(server, scratch).await,
         Scenario::OldCrash(mut plan) => {
-            plan.from = older_binary(&plan.from)?;
+            plan.from = resolve_older_binary(&plan.from)?;
             old_version_crash::run(server, scratch, &plan).await
         }
         Scenario::Folder(plan) => data_dir::run(server, scratch, &plan).await,
-        Scenario::QuietYear(plan) => quiet_year::run(server, scratch, &plan).await,
-        Scenario::Syncs => syncs::run(server, scratch).await,
+        Scenario::QuietYear(plan) => year_simulation::run(server, scratch, &plan).await,
+        Scenario::Syncs => fsync_trace::run(server, scratch).await,
         Scenario::Chaos(chaos) => run_chaos_series(server, scratch, chaos).await,
-        Scenario::Seeded(seeded) => run_seeded_bugs(server, scratch, seeded).await,
+        Scenario::Seeded(seeded) => run_injected_bugs(server, scratch, seeded).await,
         Scenario::Hostile(hostile) => run_hostile(server, scratch, hostile).await,
         Scenario::Errors { only } => errors::run(server, scratch, &only).await,
     }
 }
 
-fn older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
+fn resolve_older_binary(from: &std::path::Path) -> anyhow::Result<PathBuf> {
     std::fs::canonicalize(from)
         .with_context(|| format!("{}: specify the older server binary with --from", from.display()))
 }
@@ -464,7 +471,7 @@ async fn run_leader_kill(
     scratch: &ScratchDir,
     kills: LeaderKillArguments,
 ) -> anyhow::Result<Report> {
-    let plan = leader_kill::Plan {
+    let plan = leader_kill::LeaderKillPlan {
         nodes: kills.nodes,
         count: kills.count,
         writers: kills.writers,
@@ -480,13 +487,13 @@ async fn run_upgrade(
     scratch: &ScratchDir,
     upgrade: UpgradeArguments,
 ) -> anyhow::Result<Report> {
-    let plan = upgrade::Plan {
-        from: older_binary(&upgrade.from)?,
+    let plan = upgrade::UpgradePlan {
+        from: resolve_older_binary(&upgrade.from)?,
         writers: upgrade.writers,
         rate: upgrade.rate,
         clients: upgrade.clients,
-        between: Duration::from_secs_f64(upgrade.seconds),
-        patience: upgrade.patience,
+        interval: Duration::from_secs_f64(upgrade.seconds),
+        timeout_multiplier: upgrade.patience,
     };
     upgrade::run(server, scratch, &plan).await
 }
@@ -497,38 +504,38 @@ async fn run_hostile(
     hostile: HostileArguments,
 ) -> anyhow::Result<Report> {
     if let Some(case) = hostile.case {
-        let plan = hostile::overload::Plan {
+        let plan = hostile::overload::OverloadPlan {
             case,
             sdks: hostile.sdks,
-            flooded: Duration::from_secs(hostile.seconds),
+            flood_duration: Duration::from_secs(hostile.seconds),
             clients: hostile.clients,
             p99_max: Duration::from_millis(hostile.p99.unwrap_or(50)),
         };
         return Box::pin(hostile::overload::run(server, scratch, &plan)).await;
     }
-    let plan = hostile::Plan {
+    let plan = hostile::HostilePlan {
         seed: hostile.seed,
-        attacked: Duration::from_secs(hostile.seconds),
+        round_duration: Duration::from_secs(hostile.seconds),
         only: hostile.only,
-        silent: hostile.silent,
+        idle_connections: hostile.silent,
         p99_max: Duration::from_millis(hostile.p99.unwrap_or(1_000)),
     };
     hostile::run(server, scratch, &plan).await
 }
 
-async fn run_seeded_bugs(
+async fn run_injected_bugs(
     server: &std::path::Path,
     scratch: &ScratchDir,
-    seeded: SeededArguments,
+    seeded: InjectedBugsArguments,
 ) -> anyhow::Result<Report> {
-    let plan = seeded::Plan {
+    let plan = injected_bugs::BugDetectionPlan {
         only: seeded.only,
-        first_seed: seeded.seed.unwrap_or_else(chaos::fresh_seed),
+        first_seed: seeded.seed.unwrap_or_else(chaos::seed_from_clock),
         duration: Duration::from_secs(seeded.seconds),
         runs: seeded.runs,
         network: seeded.network,
     };
-    seeded::run(server, scratch, &seeded.output, &plan).await
+    injected_bugs::run(server, scratch, &seeded.output, &plan).await
 }
 
 /// Successive runs, each with the next seed.
@@ -537,17 +544,17 @@ struct RunSeries {
     passed: u64,
     wanted: u64,
     /// Number of remaining retries for inconclusive runs.
-    again: u64,
+    retries_left: u64,
     table: Vec<String>,
 }
 
 impl RunSeries {
-    fn new(seed: Option<u64>, wanted: u64, again: u64) -> Self {
+    fn new(seed: Option<u64>, wanted: u64, retries_left: u64) -> Self {
         Self {
-            seed: seed.unwrap_or_else(chaos::fresh_seed),
+            seed: seed.unwrap_or_else(chaos::seed_from_clock),
             passed: 0,
             wanted: wanted.max(1),
-            again,
+            retries_left,
             table: Vec::new(),
         }
     }
@@ -561,7 +568,7 @@ impl RunSeries {
             .push(format!("{seed}: {verdict}, {}", report.measurement(figure)));
         match verdict {
             Verdict::Passed => self.passed += 1,
-            Verdict::Void if self.again > 0 => self.again -= 1,
+            Verdict::Void if self.retries_left > 0 => self.retries_left -= 1,
             Verdict::Void | Verdict::Violated => self.passed = u64::MAX,
         }
         if self.passed >= self.wanted {
@@ -584,15 +591,15 @@ async fn run_naming_series(
     let mut runs = RunSeries::new(arguments.seed, arguments.runs, arguments.again);
     loop {
         let seed = runs.seed;
-        let plan = naming::Plan {
+        let plan = naming::NamingTestPlan {
             seed,
             duration: Duration::from_secs(arguments.seconds),
             nodes: arguments.nodes,
             faults: arguments.faults.iter().copied().flatten().collect(),
             network: arguments.network,
             limits: chaos::ChaosTimeouts::with_multiplier(arguments.patience),
-            patience: arguments.patience,
-            rest: Duration::from_secs(arguments.rest),
+            timeout_multiplier: arguments.patience,
+            stability_period: Duration::from_secs(arguments.rest),
             environment: Vec::new(),
         };
         log_progress(format!("naming: seed {seed}"));
@@ -615,7 +622,7 @@ async fn run_chaos_series(
     let mut runs = RunSeries::new(chaos.seed, chaos.runs, chaos.again);
     loop {
         let seed = runs.seed;
-        let plan = chaos::Plan {
+        let plan = chaos::ChaosPlan {
             seed,
             duration: Duration::from_secs(chaos.seconds),
             nodes: chaos.nodes,
@@ -650,7 +657,7 @@ mod tests {
     fn documented_commands_parse() {
         let program = Arguments::command();
         let subcommands: Vec<&str> = program.get_subcommands().map(clap::Command::get_name).collect();
-        for arguments in loadtest::manual::documented_commands("jepsen", &subcommands) {
+        for arguments in loadtest::doc_commands::documented_commands("jepsen", &subcommands) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("jepsen".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -21,26 +21,26 @@ use crate::chaos::network::{Network, PartitionMethod};
 use crate::chaos::{ChaosTimeouts, form_cluster};
 use crate::cluster::Cluster;
 use crate::node::POLL_INTERVAL;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 use checker::{EXPIRY_SLACK, Findings, LOST_NODE_GRACE_PERIOD, QUIET_PERIOD};
-use clients::{REQUEST_TIMEOUT, SERVICES, SharedState};
+use clients::{REQUEST_TIMEOUT, SERVICES, SharedClientState};
 use observers::SubscriberLists;
 use record::{
     EndReason, FaultPeriods, ListSource, ListedInstance, Micros, RequestKind, RunRecord, SECOND,
     SharedRunRecord,
 };
 
-pub mod announcement;
 pub mod checker;
 pub mod clients;
 mod grpc_client;
 pub mod observers;
 pub mod record;
+pub mod three_node_example;
 
 /// Number of clients, each with one instance.
 pub const CLIENTS: usize = 30;
 
-/// Time after healing within which all nodes must return the same lists.
+/// Time after healing within which all nodes must return the same instance lists.
 const CONVERGENCE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Time within which all clients bring their instance into its final state. It allows for a broken connection and
@@ -55,48 +55,49 @@ const OPERATIONS_PER_SECOND_MIN: usize = 5;
 /// inconclusive.
 const ISOLATED_REQUESTS_MIN: usize = 5;
 
-/// Parameters of a run.
+/// Parameters of a service registry fault test.
 #[derive(Debug, Clone)]
-pub struct Plan {
+pub struct NamingTestPlan {
     /// Seed for the faults, their timing and the clients' choices.
     pub seed: u64,
     /// Duration of the fault phase.
     pub duration: Duration,
     /// Number of nodes.
     pub nodes: usize,
-    /// Groups of faults that must happen.
+    /// Fault groups that must be injected.
     pub faults: Vec<FaultGroup>,
-    /// How partitions are simulated.
+    /// How network partitions are simulated.
     pub network: PartitionMethod,
     /// Timeouts, including the maximum time until a started server responds.
     pub limits: ChaosTimeouts,
-    /// Multiplier for the time within which nodes must return the same lists.
-    pub patience: u32,
-    /// Time for which the lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough for every late effect.
-    pub rest: Duration,
+    /// Multiplier for the time within which nodes must return the same instance lists.
+    pub timeout_multiplier: u32,
+    /// Time for which the instance lists must stay unchanged at the end. [`STABILITY_PERIOD`] is long enough
+    /// for every late effect.
+    pub stability_period: Duration,
     /// Additional environment variables for the servers.
     pub environment: Vec<(String, String)>,
 }
 
-/// Time after which nodes have dropped the records of lost nodes, so that none of those records may reappear.
+/// Time after which nodes have dropped the instances owned by failed nodes, so that none may reappear.
 pub const STABILITY_PERIOD: Duration = Duration::from_micros(LOST_NODE_GRACE_PERIOD + QUIET_PERIOD);
 
 /// Performs a run, checks it, and writes `record.json` and `report.json` to `output`.
-pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &NamingTestPlan) -> anyhow::Result<Report> {
     let mut report = Report::new("naming");
     report.add_measurement("seed", plan.seed);
     fs::create_dir_all(directory)?;
     fs::create_dir_all(output)?;
-    let mut specs = Cluster::specs(&std::path::absolute(server)?, plan.nodes, directory)?;
+    let mut specs = Cluster::node_specs(&std::path::absolute(server)?, plan.nodes, directory)?;
     for spec in &mut specs {
         spec.extra.extend(plan.environment.iter().cloned());
     }
     let mut network = Network::create(plan.network, &mut specs, directory).await?;
-    report.add_measurement("partition method", network.kind());
+    report.add_measurement("partition method", network.method_name());
     let mut cluster = form_cluster(specs, &network, plan.limits).await?;
 
     let history = History::begin();
-    let world = Arc::new(SharedState {
+    let world = Arc::new(SharedClientState {
         log: Arc::new(SharedRunRecord::begin(history.started_at())),
         addresses: cluster.addresses(),
         settle: AtomicBool::new(false),
@@ -104,14 +105,14 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
     });
     let mut readers = node_clients(&world);
     report.add_measurement(
-        "a new cluster serves instance lists after",
+        "time until a new cluster serves instance lists",
         format_millis(wait_until_all_respond(&world, &mut readers, plan.limits.start).await?),
     );
-    // Responses before this point are not part of the run.
+    // Discard the requests sent while the cluster was starting.
     world.log.clear_requests();
     let reported = SubscriberLists::default();
-    let observers = Tasks(observers::start(&world, &reported));
-    let clients = Tasks(clients::start(CLIENTS, plan.seed, &world));
+    let observers = AbortOnDrop(observers::start(&world, &reported));
+    let clients = AbortOnDrop(clients::start(CLIENTS, plan.seed, &world));
     let mut nemesis = Nemesis::new(plan.seed, &plan.faults, plan.nodes);
     let mut disks = Disks::default();
     let end = Instant::now() + plan.duration;
@@ -120,10 +121,10 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
         network: &mut network,
         disks: &mut disks,
         history: &history,
-        terminates: plan.limits.terminates,
+        shutdown_timeout: plan.limits.shutdown,
     };
     if let Err(error) = nemesis
-        .inject_faults(&mut ground, end, end + plan.limits.prolonged)
+        .inject_faults(&mut ground, end, end + plan.limits.max_extension)
         .await
     {
         report.add_violation(format!("{error:#}"));
@@ -137,7 +138,7 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
             ));
         }
     }
-    cluster.repair(plan.limits.start).await?;
+    cluster.restart_and_resume_all(plan.limits.start).await?;
     check_convergence(&world, &reported, plan, &mut report).await;
     drop((clients, observers));
     let record = world.log.take(history.faults());
@@ -149,81 +150,81 @@ pub async fn run(server: &Path, directory: &Path, output: &Path, plan: &Plan) ->
 }
 
 /// Tasks that are aborted when this is dropped.
-struct Tasks(Vec<JoinHandle<()>>);
+struct AbortOnDrop(Vec<JoinHandle<()>>);
 
-impl Drop for Tasks {
+impl Drop for AbortOnDrop {
     fn drop(&mut self) {
         self.0.iter().for_each(JoinHandle::abort);
     }
 }
 
-/// Lists of all services from one node.
+/// The instance list of each service, as returned by one node.
 type InstanceListsByService = BTreeMap<u32, Vec<ListedInstance>>;
 
 /// After healing, all nodes must respond, then return the same lists, then list the expected instances. Subscribers
 /// must have the same lists.
 async fn check_convergence(
-    world: &Arc<SharedState>,
+    world: &Arc<SharedClientState>,
     reported: &SubscriberLists,
-    plan: &Plan,
+    plan: &NamingTestPlan,
     report: &mut Report,
 ) {
     world.settle.store(true, Ordering::Relaxed);
     let mut readers = node_clients(world);
     match wait_until_all_respond(world, &mut readers, plan.limits.start).await {
-        Ok(taken) => report.add_measurement("healed, all nodes respond after", format_millis(taken)),
+        Ok(taken) => report.add_measurement("time from healing until all nodes respond", format_millis(taken)),
         Err(error) => {
             report.add_violation(format!("after healing: {error:#}"));
             return;
         }
     }
-    let timeout = CONVERGENCE_TIMEOUT * plan.patience;
+    let timeout = CONVERGENCE_TIMEOUT * plan.timeout_multiplier;
     match wait_for_equal_lists(world, &mut readers, timeout).await {
-        Ok(taken) => report.add_measurement("all nodes converged after", format_millis(taken)),
+        Ok(taken) => report.add_measurement("time until all nodes list the same instances", format_millis(taken)),
         Err(differ) => report.add_violation(format!(
             "nodes have not converged {} s after healing: {differ}",
             timeout.as_secs()
         )),
     }
-    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.patience;
+    let deadline = Instant::now() + SETTLE_TIMEOUT * plan.timeout_multiplier;
     while world.settled.load(Ordering::Relaxed) < CLIENTS && Instant::now() < deadline {
         sleep(POLL_INTERVAL).await;
     }
     let settled = world.settled.load(Ordering::Relaxed);
-    report.require(settled == CLIENTS, || {
-        format!("{} clients did not reach their desired state", CLIENTS - settled)
+    report.mark_inconclusive_unless(settled == CLIENTS, || {
+        format!("{} clients did not complete their final registration or deregistration", CLIENTS - settled)
     });
     // Instances of dead clients must expire first. This takes their timeout, the grace period and the delay of
     // timers.
     let expiry = Duration::from_micros(30 * SECOND + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK + QUIET_PERIOD);
     let started = Instant::now();
     let mut wrong = first_mismatch(world, reported, &mut readers).await;
-    while wrong.is_some() && started.elapsed() < expiry * plan.patience {
+    while wrong.is_some() && started.elapsed() < expiry * plan.timeout_multiplier {
         sleep(Duration::from_millis(100)).await;
         wrong = first_mismatch(world, reported, &mut readers).await;
     }
     match wrong {
         None => {
             report.add_measurement(
-                "lists and subscribers match the model after",
+                "time until all nodes and subscribers have the expected instances",
                 format_millis(started.elapsed()),
             );
-            sleep(plan.rest).await;
+            sleep(plan.stability_period).await;
             if let Some(wrong) = first_mismatch(world, reported, &mut readers).await {
-                report.add_violation(format!("in the final check: {wrong}"));
+                report.add_violation(format!("final instance list check failed: {wrong}"));
             }
         }
         Some(wrong) => report.add_violation(format!("at the end: {wrong}")),
     }
     report.add_measurement(
-        "instances alive at the end",
+        "instances registered at the end of the run",
         expected_instances(world).values().map(Vec::len).sum::<usize>(),
     );
-    check_final_stamps(world, report);
+    check_final_timestamps(world, report);
 }
 
 /// One client for each node.
-fn node_clients(world: &SharedState) -> Vec<Client> {
+fn node_clients(world: &SharedClientState) -> Vec<Client> {
     world
         .addresses
         .iter()
@@ -231,17 +232,17 @@ fn node_clients(world: &SharedState) -> Vec<Client> {
         .collect()
 }
 
-/// Waits until every node returns lists. A started node returns 503 until it has loaded the registry.
+/// Waits until every node returns instance lists. A started node returns 503 until it has loaded the registry.
 async fn wait_until_all_respond(
-    world: &SharedState,
+    world: &SharedClientState,
     readers: &mut [Client],
     timeout: Duration,
 ) -> anyhow::Result<Duration> {
     let started = Instant::now();
-    while let Err(why) = all_lists(world, readers).await {
+    while let Err(reason) = fetch_all_instance_lists(world, readers).await {
         anyhow::ensure!(
             started.elapsed() < timeout,
-            "not all nodes serve instance lists: {why}"
+            "not all nodes serve instance lists: {reason}"
         );
         sleep(POLL_INTERVAL).await;
     }
@@ -252,17 +253,20 @@ fn format_millis(duration: Duration) -> String {
     format!("{} ms", duration.as_millis())
 }
 
-/// Lists of every node.
-async fn all_lists(
-    world: &SharedState,
+/// Fetches all instance lists from every node.
+async fn fetch_all_instance_lists(
+    world: &SharedClientState,
     readers: &mut [Client],
 ) -> Result<Vec<InstanceListsByService>, String> {
     let mut all = Vec::new();
     for (node, reader) in readers.iter_mut().enumerate() {
         let mut lists = InstanceListsByService::new();
         for number in 0..SERVICES {
-            let listed = observers::list_once(world, reader, node, number).await;
-            lists.insert(number, listed.map_err(|why| format!("node {}: {why}", node + 1))?);
+            let listed = observers::query_instance_list(world, reader, node, number).await;
+            lists.insert(
+                number,
+                listed.map_err(|reason| format!("node {}: {reason}", node + 1))?,
+            );
         }
         all.push(lists);
     }
@@ -270,17 +274,17 @@ async fn all_lists(
 }
 
 async fn wait_for_equal_lists(
-    world: &SharedState,
+    world: &SharedClientState,
     readers: &mut [Client],
     timeout: Duration,
 ) -> Result<Duration, String> {
     let started = Instant::now();
     loop {
-        let found = all_lists(world, readers).await;
+        let found = fetch_all_instance_lists(world, readers).await;
         let differ = match found {
             Ok(all) if all.iter().all(|lists| *lists == all[0]) => return Ok(started.elapsed()),
             Ok(all) => format!("{all:?}"),
-            Err(why) => why,
+            Err(reason) => reason,
         };
         if started.elapsed() > timeout {
             return Err(differ);
@@ -291,7 +295,7 @@ async fn wait_for_equal_lists(
 
 /// The instances that must exist according to the clients: the newest registration of each instance, unless it has
 /// ended.
-fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
+fn expected_instances(world: &SharedClientState) -> BTreeMap<u32, Vec<(u32, u32)>> {
     let mut model: BTreeMap<u32, Vec<(u32, u32)>> =
         (0..SERVICES).map(|number| (number, Vec::new())).collect();
     let lives = world.log.read(|record| record.lives.clone());
@@ -310,13 +314,13 @@ fn expected_instances(world: &SharedState) -> BTreeMap<u32, Vec<(u32, u32)>> {
 
 /// The first difference between the expected instances and the lists of nodes or subscribers.
 async fn first_mismatch(
-    world: &SharedState,
+    world: &SharedClientState,
     reported: &SubscriberLists,
     readers: &mut [Client],
 ) -> Option<String> {
-    let all = match all_lists(world, readers).await {
+    let all = match fetch_all_instance_lists(world, readers).await {
         Ok(all) => all,
-        Err(why) => return Some(why),
+        Err(reason) => return Some(reason),
     };
     let (model, now) = (expected_instances(world), world.log.now());
     let doubts = world.log.read(|record| record.doubts.clone());
@@ -329,7 +333,7 @@ async fn first_mismatch(
                 .zip(wanted)
                 .all(|((instance, keeper, healthy), (alive, wanted))| {
                     let since = now.saturating_sub(90 * SECOND);
-                    let open = clients::is_in_doubt(&doubts, *instance, since);
+                    let open = clients::has_indeterminate_request(&doubts, *instance, since);
                     instance == alive && *healthy && (keeper == wanted || open)
                 })
     };
@@ -359,9 +363,9 @@ async fn first_mismatch(
     None
 }
 
-/// Checks the version stamps of the final lists: a client that saw different content earlier, on any node, must not
+/// Checks the timestamps of the final lists: a client that saw different content earlier, on any node, must not
 /// mistake the final list for an older one.
-fn check_final_stamps(world: &SharedState, report: &mut Report) {
+fn check_final_timestamps(world: &SharedClientState, report: &mut Report) {
     let wrong = world.log.read(|record| {
         let mut last: BTreeMap<(usize, u32), (i64, &[ListedInstance])> = BTreeMap::new();
         for seen in record.seen.iter().filter(|seen| seen.via == ListSource::List) {
@@ -375,9 +379,9 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
                 .find(|seen| seen.service == service && seen.stamp >= stamp && seen.hosts != hosts);
             if let Some(newer) = newer {
                 wrong.push(format!(
-                    "stamp: at the end, node {} returns service {service} with stamp {stamp}, but node {} earlier \
-                     returned different content with stamp {}: an SDK that reconnects from that node would discard \
-                     the list",
+                    "bad timestamp: at the end, node {} returns service {service} with timestamp {stamp}, but node \
+                     {} earlier returned different content with timestamp {}: an SDK that reconnects from that node \
+                     would discard the list",
                     node + 1,
                     newer.node + 1,
                     newer.stamp
@@ -390,12 +394,12 @@ fn check_final_stamps(world: &SharedState, report: &mut Report) {
 }
 
 /// Adds the results of the checker to the report, and marks the run as inconclusive if there was too little activity.
-fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &Plan, report: &mut Report) {
+fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: &NamingTestPlan, report: &mut Report) {
     let Findings {
         violations,
-        judged_present,
-        judged_absent,
-        alone,
+        presence_checks,
+        absence_checks,
+        isolated_requests,
     } = checker::check(record, plan.nodes);
     violations
         .into_iter()
@@ -416,7 +420,7 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.add_measurement(
         "registrations",
         format!(
-            "{registered}; {} deregistered, {} died, {} moved, {} broke, {} forgotten",
+            "{registered}; ended by deregistration {}, client crash {}, node switch {}, disconnect {}, error 20404 {}",
             ended(EndReason::Deregistered),
             ended(EndReason::Died),
             ended(EndReason::Moved),
@@ -433,10 +437,13 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
     report.add_measurement("lists seen", record.seen.len() - pushes);
     report.add_measurement("pushes seen", pushes);
     report.add_measurement(
-        "lists checked for lost instances, for ghost instances",
-        format!("{judged_present}, {judged_absent}"),
+        "instance lists checked (for missing instances, for stale instances)",
+        format!("{presence_checks}, {absence_checks}"),
     );
-    report.add_measurement("requests served by isolated nodes", format!("{alone:?}"));
+    report.add_measurement(
+        "requests served by isolated nodes",
+        format!("{isolated_requests:?}"),
+    );
     for what in [
         RequestKind::Register,
         RequestKind::Beat,
@@ -444,29 +451,29 @@ fn evaluate_run(record: &RunRecord, nemesis: &Nemesis, history: &History, plan: 
         RequestKind::List,
     ] {
         report.add_measurement(
-            &format!("{what:?}, served by running nodes"),
-            latencies(record, what),
+            &format!("latency of {what:?} requests to running nodes"),
+            request_latencies(record, what),
         );
     }
     let seconds = usize::try_from(plan.duration.as_secs()).unwrap_or(usize::MAX);
-    report.require(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
+    report.mark_inconclusive_unless(registered + beats >= OPERATIONS_PER_SECOND_MIN * seconds, || {
         format!("only {registered} registrations and {beats} heartbeats were acknowledged")
     });
-    report.require(judged_present > 0 && judged_absent > 0, || {
-        "too few lists were checked for lost and ghost instances".to_owned()
+    report.mark_inconclusive_unless(presence_checks > 0 && absence_checks > 0, || {
+        "too few instance lists were checked for missing and stale instances".to_owned()
     });
-    let answered_alone: usize = alone.values().sum();
+    let answered_alone: usize = isolated_requests.values().sum();
     let cuts = plan.faults.contains(&FaultGroup::Partition) && seconds >= 60;
-    report.require(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
+    report.mark_inconclusive_unless(!cuts || answered_alone >= ISOLATED_REQUESTS_MIN, || {
         format!("isolated nodes served only {answered_alone} requests")
     });
-    report.require(pushes > 0, || "no pushes were received".to_owned());
+    report.mark_inconclusive_unless(pushes > 0, || "no pushes were received".to_owned());
 }
 
 /// Latencies of successful requests to running nodes.
-fn latencies(record: &RunRecord, what: RequestKind) -> Durations {
+fn request_latencies(record: &RunRecord, what: RequestKind) -> DurationSamples {
     let problems = FaultPeriods::new(&record.faults, &record.seen);
-    let mut durations = Durations::default();
+    let mut durations = DurationSamples::default();
     let of_it = record
         .asked
         .iter()

@@ -8,13 +8,13 @@ use std::process::ExitStatus;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::process::{Child, Program, describe};
+use loadtest::process::{Child, Program, describe_exit_status};
 use rustix::process::Signal;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, Outcome, RaftStatus};
 
-/// Time limit for a paused process to finish its syncs.
+/// Time limit for a paused process to finish its fsyncs.
 const PAUSE_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Polling interval when waiting for a condition.
@@ -73,7 +73,7 @@ impl NodeSpec {
         SocketAddr::new(self.host, self.http)
     }
 
-    /// Returns the environment variables, as in the r-nacos announcement.
+    /// Returns the environment variables that configure this node.
     #[must_use]
     pub fn environment(&self) -> Vec<(String, String)> {
         let mut environment: Vec<(String, String)> = [
@@ -168,9 +168,9 @@ impl Node {
         self.child.as_ref().map(Child::pid)
     }
 
-    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending sync, but
+    /// Sends SIGKILL and returns immediately. The process may exist until the disk has finished a pending fsync, but
     /// none of its threads runs any more.
-    pub fn kill_now(&mut self) -> anyhow::Result<()> {
+    pub fn send_sigkill(&mut self) -> anyhow::Result<()> {
         if let Some(child) = &mut self.child {
             child.signal(Signal::KILL)?;
         }
@@ -213,7 +213,7 @@ impl Node {
         }
     }
 
-    /// Sends SIGTERM, then continues like [`Self::wait_for_exit`].
+    /// Sends SIGTERM and waits for the process to exit; see [`Self::wait_for_exit`].
     pub async fn terminate(&mut self, timeout: Duration) -> anyhow::Result<Option<ExitStatus>> {
         self.send_sigterm()?;
         self.wait_for_exit(timeout).await
@@ -234,7 +234,10 @@ impl Node {
         self.pause()?;
         let deadline = Instant::now() + PAUSE_TIMEOUT;
         while self.pid().is_some_and(has_running_thread) {
-            anyhow::ensure!(Instant::now() < deadline, "a thread did not stop in time");
+            anyhow::ensure!(
+                Instant::now() < deadline,
+                "timed out waiting for all server threads to pause"
+            );
             sleep(Duration::from_millis(1)).await;
         }
         work()?;
@@ -287,8 +290,8 @@ impl Node {
                 anyhow::bail!(
                     "node {} exited ({}); output:\n{}",
                     self.spec.id,
-                    describe(status),
-                    tail(&self.output())
+                    describe_exit_status(status),
+                    last_log_lines(&self.output())
                 );
             }
             match client
@@ -296,11 +299,11 @@ impl Node {
                 .await
             {
                 Outcome::Done(()) => return Ok(started.elapsed()),
-                Outcome::Refused(why) | Outcome::Unknown(why) => last = why,
+                Outcome::Refused(reason) | Outcome::Unknown(reason) => last = reason,
             }
             sleep(POLL_INTERVAL).await;
         }
-        let output = tail(&self.output());
+        let output = last_log_lines(&self.output());
         anyhow::bail!(
             "node {} accepted no write within {} s ({last}); output:\n{output}",
             self.spec.id,
@@ -311,7 +314,7 @@ impl Node {
 
 /// The last lines of a log.
 #[must_use]
-pub fn tail(text: &str) -> String {
+pub fn last_log_lines(text: &str) -> String {
     const LINES: usize = 15;
     let lines: Vec<&str> = text.lines().collect();
     lines[lines.len().saturating_sub(LINES)..].join("\n")

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::ledger::{Ledger, Writers};
 use crate::node::Node;
-use crate::verdict::{Durations, Report, log_progress};
+use crate::verdict::{DurationSamples, Report, log_progress};
 
 /// Largest number of nodes, and the number that remains at the end.
 const NODES_MAX: usize = 5;
@@ -25,10 +25,10 @@ const REMOVAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Guaranteed time within which an idle node exits after SIGTERM, including the leadership transfer.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Runs all steps once.
+/// Scales the cluster up and down, restarts it, and replaces a lost disk, all under write load.
 pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64) -> anyhow::Result<Report> {
     let mut report = Report::new("scale");
-    let specs = Cluster::specs(server, NODES_MAX, scratch.path())?;
+    let specs = Cluster::node_specs(server, NODES_MAX, scratch.path())?;
     let mut cluster = Cluster {
         nodes: specs.into_iter().map(Node::new).collect(),
     };
@@ -51,10 +51,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir, writers: usize, rate: f64)
         report.add_violation(format!("at the end: {error:#}"));
     }
     let status = run_cluster_command(server, &cluster.nodes[0], &["status"]).await?;
-    report.require(status.status.code() == Some(0), || {
+    report.mark_inconclusive_unless(status.status.code() == Some(0), || {
         format!("`rnacos cluster status` at the end: {}", output_text(&status))
     });
-    ledger.check(&addresses, &mut report).await;
+    ledger.verify_on_nodes(&addresses, &mut report).await;
     Ok(report)
 }
 
@@ -66,7 +66,7 @@ async fn start(node: &mut Node) -> anyhow::Result<()> {
 
 /// Scales the cluster from five to three nodes. The two removed nodes must log their removal and exit.
 async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
-    let mut removals = Durations::default();
+    let mut removals = DurationSamples::default();
     while cluster.nodes.len() > FINAL_NODES {
         let id = cluster.nodes.len();
         let started = Instant::now();
@@ -79,36 +79,36 @@ async fn scale_down(server: &Path, cluster: &mut Cluster, report: &mut Report) -
         );
         let mut gone = cluster.nodes.pop().context("no node left to remove")?;
         let ended = wait_for_exit(&mut gone).await?;
-        report.require(
-            ended.code == Some(1) && ended.said.contains("was removed from the cluster"),
+        report.mark_inconclusive_unless(
+            ended.code == Some(1) && ended.output.contains("was removed from the cluster"),
             || {
                 format!(
                     "node {id} was removed and exited with {:?}: {}",
-                    ended.code, ended.said
+                    ended.code, ended.output
                 )
             },
         );
     }
-    report.add_measurement("removal of a node", &removals);
+    report.add_measurement("time to remove a node", &removals);
     log_progress(format!("{FINAL_NODES} nodes"));
     Ok(())
 }
 
 /// Performs a rolling restart with SIGTERM, restarting each node after the previous one responds.
 async fn rolling_restart(cluster: &mut Cluster, report: &mut Report) -> anyhow::Result<()> {
-    let mut stops = Durations::default();
+    let mut stops = DurationSamples::default();
     for place in 0..cluster.nodes.len() {
         let node = &mut cluster.nodes[place];
         let started = Instant::now();
         let status = node.terminate(REMOVAL_TIMEOUT).await?;
         stops.add(started.elapsed());
-        report.require(status.is_some_and(|status| status.success()), || {
+        report.mark_inconclusive_unless(status.is_some_and(|status| status.success()), || {
             format!("node {} after SIGTERM: {status:?}", place + 1)
         });
         start(node).await?;
     }
-    report.add_measurement("from SIGTERM to exit", &stops);
-    report.require(stops.max() < SHUTDOWN_TIMEOUT, || {
+    report.add_measurement("time from SIGTERM to exit", &stops);
+    report.mark_inconclusive_unless(stops.max() < SHUTDOWN_TIMEOUT, || {
         format!("a shutdown took more than {} ms", SHUTDOWN_TIMEOUT.as_millis())
     });
     log_progress("completed a rolling restart");
@@ -122,13 +122,13 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
     cluster.nodes[place].kill()?;
     std::fs::remove_dir_all(&cluster.nodes[place].spec.data)?;
     cluster.nodes[place].start()?;
-    let refused = wait_for_exit(&mut cluster.nodes[place]).await?;
-    report.require(
-        refused.said.contains(&format!("rnacos cluster remove {id}")),
+    let rejected = wait_for_exit(&mut cluster.nodes[place]).await?;
+    report.mark_inconclusive_unless(
+        rejected.output.contains(&format!("rnacos cluster remove {id}")),
         || {
             format!(
                 "node {id}, started without its data, exited with {:?}: {}",
-                refused.code, refused.said
+                rejected.code, rejected.output
             )
         },
     );
@@ -146,29 +146,29 @@ async fn replace_lost_disk(server: &Path, cluster: &mut Cluster, report: &mut Re
 /// Exit status of a process that exited on its own.
 struct ProcessExit {
     code: Option<i32>,
-    said: String,
+    output: String,
 }
 
 async fn wait_for_exit(node: &mut Node) -> anyhow::Result<ProcessExit> {
     let deadline = Instant::now() + REMOVAL_TIMEOUT;
     loop {
-        let said = node.output();
+        let output = node.output();
         if let Some(status) = node.exit_status()? {
             // The last lines of output may arrive after the process has exited.
-            let said = if node.output().is_empty() {
-                said
+            let output = if node.output().is_empty() {
+                output
             } else {
                 node.output()
             };
             node.wait_for_exit(Duration::ZERO).await?;
             return Ok(ProcessExit {
                 code: status.code(),
-                said,
+                output,
             });
         }
         if Instant::now() > deadline {
             node.kill()?;
-            return Ok(ProcessExit { code: None, said });
+            return Ok(ProcessExit { code: None, output });
         }
         tokio::time::sleep(crate::node::POLL_INTERVAL).await;
     }

@@ -19,7 +19,7 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::node::POLL_INTERVAL;
 use crate::verdict::{Report, log_progress};
 
-/// Time from a request until its scheduled time.
+/// How far in the future each release is scheduled.
 const SCHEDULE_DELAY: Duration = Duration::from_millis(1_500);
 
 /// The leader is killed at most this long before or after the scheduled time. It publishes within a few milliseconds.
@@ -31,10 +31,10 @@ const FAILOVER_THRESHOLD_MS: i64 = 200;
 const INITIAL_CONTENT: &str = "before";
 const SCHEDULED_CONTENT: &str = "after";
 
-/// Parameters of the scenario.
+/// Parameters of the scheduled release failover scenario.
 #[derive(Debug, Clone)]
-pub struct Plan {
-    /// Number of kills.
+pub struct ScheduledReleasePlan {
+    /// Number of times to kill the leader.
     pub count: usize,
     /// Maximum clock skew between the nodes.
     pub clocks: Duration,
@@ -45,10 +45,10 @@ pub struct Plan {
 }
 
 /// Kills the leader `count` times at a scheduled time. Each change must be published exactly once.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Result<Report> {
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: ScheduledReleasePlan) -> anyhow::Result<Report> {
     let mut report = Report::new("given-time");
     report.add_measurement("seed", plan.seed);
-    let mut specs = Cluster::specs(server, 3, scratch.path())?;
+    let mut specs = Cluster::node_specs(server, 3, scratch.path())?;
     let offsets: Vec<Duration> = (0..3).map(|place| plan.clocks * place / 2).collect();
     for spec in &mut specs {
         // Proposals are part of the console API.
@@ -70,11 +70,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
             ]);
         }
     }
-    let mut cluster = Cluster::form(specs).await?;
-    let mut dice = SeededRng::new(plan.seed);
+    let mut cluster = Cluster::bootstrap(specs).await?;
+    let mut rng = SeededRng::new(plan.seed);
     let mut moments = Vec::new();
     for round in 1..=plan.count {
-        match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut dice).await {
+        match kill_at_scheduled_time(&mut cluster, &offsets, round, &mut rng).await {
             Ok((at, reported)) => {
                 log_progress(format!("kill {round} of {}: {reported}", plan.count));
                 moments.push(i64::try_from(at.as_millis())?);
@@ -93,14 +93,17 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
     for address in cluster.addresses() {
         let mut client = Client::new(address, Duration::from_secs(5));
         for round in 1..=killed {
-            let (key, wanted) = (name(round), Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())));
-            let (text, times) = (client.get(&key, true).await, client.write_count(&key).await);
+            let (key, wanted) = (
+                round_data_id(round),
+                Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())),
+            );
+            let (text, times) = (client.get(&key, true).await, client.history_count(&key).await);
             if text != wanted || times != Outcome::Done(2) {
                 report.add_violation(format!("{address}: {key} is {text:?}, with {times:?} changes"));
             }
         }
     }
-    report.require(killed == plan.count, || {
+    report.mark_inconclusive_unless(killed == plan.count, || {
         format!("only {killed} of {} kills", plan.count)
     });
     if plan.clocks.is_zero() {
@@ -114,13 +117,13 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: Plan) -> anyhow::Res
 async fn check_kill_timing(client: &mut Client, moments: &[i64], report: &mut Report) -> anyhow::Result<()> {
     let mut by_next = 0;
     for (at_ms, round) in moments.iter().zip(1..) {
-        let published_ms = publish_time_ms(client, &name(round)).await?;
+        let published_ms = publish_time_ms(client, &round_data_id(round)).await?;
         by_next += usize::from(published_ms - at_ms > FAILOVER_THRESHOLD_MS);
     }
-    report.add_measurement("published by the next leader", by_next);
+    report.add_measurement("scheduled changes published by the next leader", by_next);
     let least = moments.len() / 10;
-    report.require((least..=moments.len() - least).contains(&by_next), || {
-        "nearly all leaders were killed on the same side of the scheduled time".to_owned()
+    report.mark_inconclusive_unless((least..=moments.len() - least).contains(&by_next), || {
+        "the kills were nearly all before, or nearly all after, the scheduled publish".to_owned()
     });
     Ok(())
 }
@@ -136,7 +139,7 @@ async fn publish_time_ms(client: &mut Client, key: &str) -> anyhow::Result<i64> 
     published.with_context(|| format!("{key} is missing from the audit log: {body}"))
 }
 
-fn name(round: usize) -> String {
+fn round_data_id(round: usize) -> String {
     format!("planned-{round}")
 }
 
@@ -144,24 +147,24 @@ async fn kill_at_scheduled_time(
     cluster: &mut Cluster,
     offsets: &[Duration],
     round: usize,
-    dice: &mut SeededRng,
+    rng: &mut SeededRng,
 ) -> anyhow::Result<(Duration, String)> {
-    let (key, leader) = (name(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
+    let (key, leader) = (round_data_id(round), cluster.wait_for_leader(HEAL_TIMEOUT).await?);
     let mut client = cluster.nodes[leader].client(Duration::from_secs(5));
     let published = client.publish(&key, INITIAL_CONTENT).await;
     anyhow::ensure!(
-        published.is_done(),
+        published.is_success(),
         "failed to publish the initial content: {published:?}"
     );
     let (now, moment) = (SystemTime::now(), Instant::now() + SCHEDULE_DELAY);
     let at = now.duration_since(UNIX_EPOCH)? + SCHEDULE_DELAY + offsets[leader];
     schedule_change(&mut client, &key, at).await?;
-    let around_ms = dice.next_in_range(0, 2 * KILL_JITTER_MS);
+    let around_ms = rng.next_in_range(0, 2 * KILL_JITTER_MS);
     tokio::time::sleep_until(
         moment + Duration::from_millis(around_ms) - Duration::from_millis(KILL_JITTER_MS),
     )
     .await;
-    cluster.nodes[leader].kill_now()?;
+    cluster.nodes[leader].send_sigkill()?;
     let killed = Instant::now();
     let survivor = (leader + 1) % cluster.nodes.len();
     let timeout = HEAL_TIMEOUT + offsets.iter().copied().max().unwrap_or_default();
@@ -169,7 +172,7 @@ async fn kill_at_scheduled_time(
     while other.get(&key, true).await != Outcome::Done(Some(SCHEDULED_CONTENT.to_owned())) {
         anyhow::ensure!(
             killed.elapsed() < timeout,
-            "not published within {} s",
+            "the scheduled change was not published within {} s",
             timeout.as_secs()
         );
         sleep(POLL_INTERVAL).await;
@@ -180,7 +183,7 @@ async fn kill_at_scheduled_time(
     cluster.nodes[leader].wait_until_writable(START_TIMEOUT).await?;
     let around = i128::from(around_ms) - i128::from(KILL_JITTER_MS);
     let reported = format!(
-        "node {}, {around} ms after the scheduled time; published {} ms later",
+        "killed node {} {around} ms after the scheduled time; the change was published {} ms later",
         leader + 1,
         taken.as_millis()
     );

@@ -15,12 +15,12 @@ use tokio::time::{Instant, timeout};
 /// Directories of the SDKs that `tests/suites/sdk/run --prepare` builds.
 pub const SDKS: [&str; 3] = ["java2", "go", "python3"];
 
-/// Time limit for a command. The first one waits for the start of the program.
+/// Command timeout. It includes the startup time of the SDK process for the first command.
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(120);
 
 /// A notification of a listener or a subscriber.
 #[derive(Clone, Debug)]
-pub struct Event {
+pub struct SdkNotification {
     /// When the notification arrived.
     pub at: Instant,
     /// Name of the listener.
@@ -33,30 +33,30 @@ pub struct Event {
 
 /// A running SDK. It is killed when this is dropped.
 #[derive(Debug)]
-pub struct Sdk {
+pub struct SdkProcess {
     /// One of [`SDKS`].
     pub name: &'static str,
     child: Child,
     input: Mutex<ChildStdin>,
-    inbox: Arc<Mutex<Inbox>>,
+    inbox: Arc<Mutex<ReceivedSdkOutput>>,
 }
 
 #[derive(Debug, Default)]
-struct Inbox {
+struct ReceivedSdkOutput {
     last_id: u64,
     pending: HashMap<u64, oneshot::Sender<Value>>,
-    events: Vec<Event>,
+    events: Vec<SdkNotification>,
 }
 
-impl Sdk {
+impl SdkProcess {
     /// Starts the SDK with this name. `built` is the directory of the built SDKs.
-    pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<Sdk> {
+    pub fn start(name: &'static str, built: &Path, home: &Path) -> anyhow::Result<SdkProcess> {
         let directory = built
             .join(name)
             .canonicalize()
             .with_context(|| format!("build the SDK first: tests/suites/sdk/run --prepare --only {name}"))?;
         std::fs::create_dir_all(home)?;
-        let mut child = command(name, &directory)?
+        let mut child = launch_command(name, &directory)?
             .current_dir(home)
             .env("HOME", home)
             .stdin(Stdio::piped())
@@ -71,7 +71,7 @@ impl Sdk {
         let inbox = Arc::default();
         let receiver = Arc::clone(&inbox);
         std::thread::spawn(move || read_sdk_output(output, &receiver));
-        Ok(Sdk {
+        Ok(SdkProcess {
             name,
             child,
             input: Mutex::new(input),
@@ -81,7 +81,7 @@ impl Sdk {
 
     /// Sends a command to the client with this name, and returns the SDK's result. Calls may run concurrently.
     pub async fn call(&self, client: &str, mut command: Value) -> anyhow::Result<Value> {
-        let (sender, answer) = oneshot::channel();
+        let (sender, response) = oneshot::channel();
         {
             let mut inbox = lock(&self.inbox);
             inbox.last_id += 1;
@@ -91,16 +91,16 @@ impl Sdk {
                 (id.into(), client.into(), 3_000.into());
         }
         writeln!(lock(&self.input), "{command}")?;
-        let mut answer = timeout(COMMAND_TIMEOUT, answer)
+        let mut response = timeout(COMMAND_TIMEOUT, response)
             .await?
             .context("the SDK has exited")?;
         anyhow::ensure!(
-            answer.get("error").is_none(),
+            response.get("error").is_none(),
             "{}: {}",
             command["op"],
-            answer["error"]
+            response["error"]
         );
-        Ok(answer["ok"].take())
+        Ok(response["ok"].take())
     }
 
     /// Creates a client for these servers. `options` contains additional command fields, such as credentials.
@@ -116,19 +116,19 @@ impl Sdk {
     }
 
     /// All notifications so far, oldest first.
-    pub fn events(&self) -> Vec<Event> {
+    pub fn events(&self) -> Vec<SdkNotification> {
         lock(&self.inbox).events.clone()
     }
 }
 
-impl Drop for Sdk {
+impl Drop for SdkProcess {
     fn drop(&mut self) {
         // Fails if the program has exited already.
         drop(self.child.kill().and_then(|()| self.child.wait()));
     }
 }
 
-fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
+fn launch_command(name: &str, directory: &Path) -> anyhow::Result<Command> {
     Ok(match name {
         "go" => Command::new(directory.join("client")),
         "python3" => {
@@ -152,19 +152,19 @@ fn command(name: &str, directory: &Path) -> anyhow::Result<Command> {
 }
 
 /// Reads until the program exits. Lines that are not JSON are output of the SDK itself.
-fn read_sdk_output(output: ChildStdout, inbox: &Mutex<Inbox>) {
+fn read_sdk_output(output: ChildStdout, inbox: &Mutex<ReceivedSdkOutput>) {
     let lines = BufReader::new(output).lines().map_while(Result::ok);
     for line in lines.filter_map(|line| serde_json::from_str::<Value>(&line).ok()) {
         let mut inbox = lock(inbox);
         if let Some(listener) = line["listener"].as_str() {
-            inbox.events.push(Event {
+            inbox.events.push(SdkNotification {
                 at: Instant::now(),
                 listener: listener.to_owned(),
                 content: line["content"].as_str().map(str::to_owned),
                 instances: line["hosts"].as_array().map(Vec::len),
             });
         } else if let Some(caller) = line["id"].as_u64().and_then(|id| inbox.pending.remove(&id)) {
-            // Fails if the call has timed out.
+            // The send fails if the caller has already timed out.
             drop(caller.send(line));
         }
     }

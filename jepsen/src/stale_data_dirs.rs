@@ -19,22 +19,23 @@ use crate::verdict::{Report, log_progress};
 
 const WRITERS: usize = 4;
 
-/// Writes per second and writer.
+/// Writes per second per writer.
 const RATE: f64 = 50.0;
 
 /// Time within which a returning node has definitely connected to the others. It connects within a second, and gets an
 /// immediate response.
 const CONTACT_TIMEOUT: Duration = Duration::from_secs(15);
 
-/// Maximum duration of a write while a foreign node connects. It allows for a slow disk, but not for an election.
+/// Maximum duration of a write while a node from another cluster connects. It allows for a slow disk, but not
+/// for an election.
 const WRITE_LATENCY_MAX: Duration = Duration::from_secs(2);
 
-/// Runs all cases in the order given at the beginning of this file.
+/// Runs each scenario with an outdated, foreign or duplicated data directory.
 pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> {
     let mut report = Report::new("old-folders");
-    let specs = Cluster::specs(server, 3, scratch.path())?;
+    let specs = Cluster::node_specs(server, 3, scratch.path())?;
     let mut stranger = foreign_cluster_node(server, &specs, scratch.path()).await?;
-    let mut cluster = Cluster::form(specs).await?;
+    let mut cluster = Cluster::bootstrap(specs).await?;
     let ledger = Arc::new(Ledger::default());
 
     let writers = Writers::start(&ledger, &cluster.addresses(), WRITERS, RATE);
@@ -51,10 +52,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
 
     let survivor = [cluster.nodes[0].spec.address()];
     for place in [1, 2] {
-        let watch = LatencyWatch::start(&ledger, &survivor);
+        let watch = WriteLatencyMonitor::start(&ledger, &survivor);
         cluster.nodes[place].start()?;
         let reported = wait_for_log(&mut cluster.nodes[place], "has left cluster").await;
-        report.require(reported, || {
+        report.mark_inconclusive_unless(reported, || {
             format!(
                 "old node {} was not notified that it no longer belongs to the cluster",
                 place + 1
@@ -65,10 +66,10 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
             .await;
         cluster.nodes[place].kill()?;
     }
-    let watch = LatencyWatch::start(&ledger, &survivor);
+    let watch = WriteLatencyMonitor::start(&ledger, &survivor);
     stranger.start()?;
     let reported = wait_for_log(&mut stranger, "belongs to cluster").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "the node from another cluster was not notified of the cluster mismatch".to_owned()
     });
     watch
@@ -89,9 +90,9 @@ pub async fn run(server: &Path, scratch: &ScratchDir) -> anyhow::Result<Report> 
     if let Err(error) = cluster.wait_until_converged(HEAL_TIMEOUT).await {
         report.add_violation(format!("at the end: {error:#}"));
     }
-    let writes = ledger.count(WriteOutcome::Done);
-    report.require(writes > 100, || format!("only {writes} writes were acknowledged"));
-    ledger.check(&cluster.addresses(), &mut report).await;
+    let writes = ledger.count_with_outcome(WriteOutcome::Done);
+    report.mark_inconclusive_unless(writes > 100, || format!("only {writes} writes were acknowledged"));
+    ledger.verify_on_nodes(&cluster.addresses(), &mut report).await;
     Ok(report)
 }
 
@@ -158,7 +159,7 @@ async fn restore_old_copy(
     cluster.nodes[2].start()?;
     cluster.nodes[1].start()?;
     let reported = wait_for_log(&mut cluster.nodes[2], "is an outdated copy").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "node 3 did not detect that its data directory is an outdated copy".to_owned()
     });
     cluster.nodes[0].start()?;
@@ -184,14 +185,14 @@ async fn run_duplicate_node(
     cluster.nodes[2].start()?;
     cluster.nodes[2].wait_until_writable(START_TIMEOUT).await?;
     let mut copy = Node::new(spec);
-    let watch = LatencyWatch::start(ledger, &cluster.addresses());
+    let watch = WriteLatencyMonitor::start(ledger, &cluster.addresses());
     copy.start()?;
     let reported = wait_for_log(&mut copy, "another process is running as node 3").await;
-    report.require(reported, || {
+    report.mark_inconclusive_unless(reported, || {
         "the copy of node 3's data directory was not rejected".to_owned()
     });
     watch
-        .stop_and_check(&mut cluster.nodes[2], "a copy of its data directory", report)
+        .stop_and_check(&mut cluster.nodes[2], "a duplicate node with a copied data directory", report)
         .await;
     copy.kill()?;
     log_progress("ran a copy of a data directory alongside the original");
@@ -199,22 +200,22 @@ async fn run_duplicate_node(
 }
 
 /// Writers that record the slowest acknowledgement.
-struct LatencyWatch {
+struct WriteLatencyMonitor {
     writers: Writers,
     ledger: Arc<Ledger>,
     slowest: tokio::task::JoinHandle<()>,
     gap: Arc<std::sync::Mutex<Duration>>,
 }
 
-impl LatencyWatch {
-    fn start(ledger: &Arc<Ledger>, addresses: &[std::net::SocketAddr]) -> LatencyWatch {
+impl WriteLatencyMonitor {
+    fn start(ledger: &Arc<Ledger>, addresses: &[std::net::SocketAddr]) -> WriteLatencyMonitor {
         let gap = Arc::new(std::sync::Mutex::new(Duration::ZERO));
         let (counted, longest) = (Arc::clone(ledger), Arc::clone(&gap));
         let slowest = tokio::spawn(async move {
-            let (mut count, mut since) = (counted.count(WriteOutcome::Done), Instant::now());
+            let (mut count, mut since) = (counted.count_with_outcome(WriteOutcome::Done), Instant::now());
             loop {
                 sleep(POLL_INTERVAL).await;
-                let now = counted.count(WriteOutcome::Done);
+                let now = counted.count_with_outcome(WriteOutcome::Done);
                 if let Ok(mut longest) = longest.lock() {
                     *longest = since.elapsed().max(*longest);
                 }
@@ -224,7 +225,7 @@ impl LatencyWatch {
             }
         });
         let writers = Writers::start(ledger, addresses, WRITERS, RATE);
-        LatencyWatch {
+        WriteLatencyMonitor {
             writers,
             ledger: Arc::clone(ledger),
             slowest,

@@ -1,4 +1,5 @@
-//! The part of the minimal server that keeps services and pushes their lists, as a lower bound for `loadtest company`.
+//! The part of the baseline server that stores services and pushes their instance lists, as a lower bound for
+//! the application simulation (`loadtest company`).
 //!
 //! A list is encoded once per change, and every subscriber gets the same bytes. Acknowledgements are read and
 //! discarded. Nothing is retried, coalesced or removed.
@@ -18,7 +19,7 @@ use proto::nacos::{self, Payload, Response as _};
 use crate::lock_ignoring_poison;
 use crate::naming::GROUP;
 
-/// The stream on which a client gets pushes, once it has opened it.
+/// A client's push stream; `None` until the client opens it.
 pub(crate) type PushStream = Mutex<Option<SendStream<Bytes>>>;
 
 /// All services, by their names.
@@ -30,13 +31,14 @@ struct Service {
     /// The last registration of each address.
     registrations: BTreeMap<String, Payload>,
     changes: i64,
-    /// The response to a subscription.
-    answer: Bytes,
+    /// The pre-encoded response to a subscribe request.
+    response: Bytes,
     subscribers: Vec<Arc<PushStream>>,
 }
 
 impl Services {
-    /// Stores an instance, and pushes its service. Returns `None` if the request cannot be decoded.
+    /// Stores an instance, and pushes the new instance list to subscribers. Returns `None` if the request
+    /// cannot be decoded.
     pub(crate) fn register(&self, payload: &Payload) -> Option<()> {
         let request: InstanceRequest<'_> = payload.read().ok()?;
         let mut services = lock_ignoring_poison(&self.0);
@@ -56,11 +58,11 @@ impl Services {
         let request: SubscribeServiceRequest<'_> = payload.read().ok()?;
         let mut services = lock_ignoring_poison(&self.0);
         let service = services.entry(request.service_name.to_string()).or_default();
-        if service.answer.is_empty() {
+        if service.response.is_empty() {
             service.encode(&request.service_name);
         }
         service.subscribers.push(Arc::clone(outlet));
-        Some(service.answer.clone())
+        Some(service.response.clone())
     }
 }
 
@@ -88,7 +90,7 @@ impl Service {
             last_ref_time: self.changes,
             ..Default::default()
         };
-        self.answer = nacos::frame(&SubscribeServiceResponse {
+        self.response = nacos::frame(&SubscribeServiceResponse {
             service_info: Some(service_info.clone()),
             ..SubscribeServiceResponse::ok()
         });
@@ -104,13 +106,13 @@ impl Service {
 mod tests {
     use std::time::Duration;
 
-    use crate::company::{WorkdayPlan, run};
+    use crate::app_simulation::{SimulationPlan, run};
 
     #[tokio::test]
-    async fn small_workday_simulation_gets_correct_lists() {
+    async fn simulated_applications_get_correct_instance_lists() {
         let port = crate::ports::free_port_pairs(1).expect("a free port")[0];
         let dir = crate::process::ScratchDir::new(None, "floor").expect("a folder");
-        let plan = WorkdayPlan {
+        let plan = SimulationPlan {
             name: "floor".to_owned(),
             addresses: vec![format!("127.0.0.1:{port}")],
             pids: Vec::new(),
@@ -118,6 +120,9 @@ mod tests {
             phase: Duration::from_millis(100),
             changes_per_second: 50.0,
             after_loss: Duration::ZERO,
+            skipped: Vec::new(),
+            connect_timeout: Duration::from_secs(300),
+            change_timeout: Duration::from_secs(300),
         };
         let pushing = crate::baseline_server::BaselineServerOptions {
             pushes: true,

@@ -1,7 +1,7 @@
 //! A minimal server that gives a lower bound for the cost of any server. It uses hyper with two threads, returns
 //! precomputed responses, and stores writes with group commit: one fdatasync per batched append.
 //!
-//! Any cost of a real server *above this baseline* is its own overhead. The minimal server must not be slowed down to
+//! Any cost of a real server *above this baseline* is its own overhead. The baseline server must not be slowed down to
 //! make comparisons look better.
 //!
 //! It handles config publishes and reads, and instance registrations, heartbeats and list queries. Every config has the
@@ -29,14 +29,14 @@ use tokio::net::TcpListener;
 use tokio::sync::oneshot;
 
 use crate::baseline_grpc::{self, EncodedResponses};
-use crate::naming::{INSTANCE_PATH, list_json};
+use crate::naming::{INSTANCE_PATH, instance_list_json};
 use crate::ports::GRPC_OFFSET;
 use crate::run::CONFIGS_PATH;
 
-/// Maximum number of bytes in one append. Additional writes wait for the next one.
+/// Maximum number of bytes in one append. Additional writes wait for the next append.
 const BATCH_BYTES_MAX: usize = 1 << 20;
 
-/// Maximum number of writes that wait for the log thread. Beyond it connections wait.
+/// Capacity of the log thread's write queue.
 const QUEUE_MAX: usize = 64 << 10;
 
 /// Number of instances in every service.
@@ -54,20 +54,20 @@ struct PendingWrite {
 /// Data shared by all connections.
 pub(crate) struct BaselineServer {
     content: Bytes,
-    /// List of instances in every service.
+    /// The pre-encoded instance list that is returned for every service.
     list: Bytes,
     log: mpsc::SyncSender<PendingWrite>,
     syncs: Arc<AtomicU64>,
 }
 
-/// Options of the minimal server.
+/// Options of the baseline server.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct BaselineServerOptions {
     /// Size of the content of every config.
     pub content_bytes: usize,
     /// Whether writes are followed by an fdatasync. `false` shows the lower bound for servers without durable writes.
     pub syncs: bool,
-    /// Whether the server keeps the instances of gRPC clients, and pushes their lists.
+    /// Whether the server stores instances registered over gRPC, and pushes instance lists.
     pub pushes: bool,
 }
 
@@ -88,18 +88,18 @@ pub async fn serve(port: u16, directory: &Path, plan: BaselineServerOptions) -> 
         .spawn(move || write_log(file, &queue, plan.syncs, &counter))?;
     let floor = Arc::new(BaselineServer {
         content: Bytes::from(vec![b'x'; plan.content_bytes]),
-        list: Bytes::from(list_json("floor", 0..INSTANCES)),
+        list: Bytes::from(instance_list_json("floor", 0..INSTANCES)),
         log,
         syncs,
     });
 
-    let answers = Arc::new(EncodedResponses::new(
+    let responses = Arc::new(EncodedResponses::new(
         Arc::clone(&floor),
         plan.content_bytes,
         plan.pushes,
     ));
     let grpc = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port + GRPC_OFFSET))).await?;
-    tokio::spawn(baseline_grpc::serve(grpc, answers));
+    tokio::spawn(baseline_grpc::serve(grpc, responses));
     let listener = TcpListener::bind(SocketAddr::from((Ipv4Addr::LOCALHOST, port))).await?;
     loop {
         let (stream, _) = listener.accept().await?;

@@ -3,8 +3,8 @@
 //!
 //! Each case needs a freshly started node, because a process reuses freed memory.
 
-mod large;
-mod many;
+mod large_payloads;
+mod memory_per_item;
 mod overflow;
 
 use std::fmt;
@@ -20,7 +20,7 @@ use serde::Serialize;
 use tokio::time::timeout;
 
 use crate::grpc::{
-    ClientOptions, PushHandler, Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open,
+    ClientOptions, PushHandler, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports,
 };
 use crate::naming::{GROUP, REGISTER, Registration};
 use crate::procfs::{self, Usage};
@@ -29,11 +29,17 @@ use crate::procfs::{self, Usage};
 const REQUEST_TIMEOUT: Duration = Duration::from_secs(60);
 /// Number of clients that connect or send a request at the same time.
 const CONCURRENCY: usize = 16;
+/// Number of clients that listen or subscribe at full scale.
+pub(crate) const WATCHING_CLIENTS: usize = 18_000;
+/// Result label for the memory used per client.
+pub(crate) const KIB_PER_CLIENT: &str = "KiB per client";
+/// Result label for the memory used per listener or subscription.
+pub(crate) const BYTES_PER_WATCH: &str = "bytes per watch";
 
 /// A capacity test case.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, clap::ValueEnum)]
 #[serde(rename_all = "kebab-case")]
-pub enum Case {
+pub enum CapacityCase {
     /// 18,000 clients listen to 467 configs each.
     Listeners,
     /// 18,000 clients subscribe to 100 services each.
@@ -48,18 +54,18 @@ pub enum Case {
     Overflow,
 }
 
-/// Parameters of a run.
+/// Parameters of a capacity test.
 #[derive(Debug, Clone)]
 pub struct CapacityPlan {
     /// HTTP address of the node.
     pub address: SocketAddr,
     /// Process IDs of the node.
     pub pids: Vec<u32>,
-    /// Fraction of the full size of a case.
+    /// Scale factor for the test case; 1.0 is full size.
     pub scale: f64,
     /// Overrides the case's number of listeners or subscriptions per client, or instances per service.
-    pub each: Option<usize>,
-    /// Whether each client watches its own distinct names.
+    pub items_per_owner: Option<usize>,
+    /// Whether each client watches different configs or services.
     pub own_names: bool,
     /// Size of the metadata of an instance.
     pub metadata_bytes: usize,
@@ -67,30 +73,30 @@ pub struct CapacityPlan {
     pub offers_gzip: bool,
 }
 
-/// Results of a run.
+/// Results of a capacity test.
 #[derive(Debug, Clone, Serialize)]
 pub struct CapacityResults {
     /// The case that was run.
-    pub case: Case,
+    pub case: CapacityCase,
     /// Each result with its label.
     pub figures: Vec<(&'static str, f64)>,
 }
 
 /// Runs a case. Fails if the node returns a wrong response, or rejects a request in any case other than
-/// [`Case::Overflow`].
-pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResults> {
-    wait_until_open(&[plan.address]).await?;
-    let (before, started) = (plan.usage()?, tokio::time::Instant::now());
+/// [`CapacityCase::Overflow`].
+pub async fn run(case: CapacityCase, plan: &CapacityPlan) -> anyhow::Result<CapacityResults> {
+    wait_for_grpc_ports(&[plan.address]).await?;
+    let (before, started) = (plan.server_usage()?, tokio::time::Instant::now());
     let mut figures = match case {
-        Case::Listeners | Case::Subscriptions => many::measure_watches(plan, case).await?,
-        Case::Instances => many::measure_instances(plan).await?,
-        Case::Wide => large::measure_large_list(plan).await?,
-        Case::Config => large::measure_large_config(plan).await?,
-        Case::Overflow => overflow::run(plan).await?,
+        CapacityCase::Listeners | CapacityCase::Subscriptions => memory_per_item::measure_watch_memory(plan, case).await?,
+        CapacityCase::Instances => memory_per_item::measure_instance_memory(plan).await?,
+        CapacityCase::Wide => large_payloads::measure_large_list(plan).await?,
+        CapacityCase::Config => large_payloads::measure_large_config(plan).await?,
+        CapacityCase::Overflow => overflow::run(plan).await?,
     };
-    let used = plan.usage()?.since(before);
+    let used = plan.server_usage()?.since(before);
     figures.extend([
-        ("MiB at most", mib(used.rss_peak_bytes)),
+        ("MiB at most", bytes_to_mib(used.rss_peak_bytes)),
         ("s of CPU", used.cpu.as_secs_f64()),
         ("s", started.elapsed().as_secs_f64()),
     ]);
@@ -100,16 +106,16 @@ pub async fn run(case: Case, plan: &CapacityPlan) -> anyhow::Result<CapacityResu
 type LabelledResults = Vec<(&'static str, f64)>;
 
 impl CapacityPlan {
-    /// Scales a full size, to a minimum of 1.
+    /// Multiplies a count by the scale factor. The result is at least 1.
     fn scale_count(&self, full: usize) -> usize {
         ((full as f64 * self.scale).round() as usize).max(1)
     }
 
     /// Returns the resource usage. Current memory excludes the pages of the executable, so that small differences can
     /// be measured.
-    fn usage(&self) -> anyhow::Result<Usage> {
+    fn server_usage(&self) -> anyhow::Result<Usage> {
         Ok(Usage {
-            rss_bytes: procfs::anonymous_bytes(&self.pids).context("the server has exited")?,
+            rss_bytes: procfs::anonymous_rss_bytes(&self.pids).context("the server has exited")?,
             ..procfs::usage(&self.pids)?
         })
     }
@@ -121,19 +127,23 @@ impl CapacityPlan {
         }
     }
 
-    async fn open_with_options(&self, manner: ClientOptions, on_push: PushHandler) -> anyhow::Result<Sdk> {
-        let opened = Sdk::open_with_options(manner, grpc_address(self.address), on_push);
+    async fn open_with_options(
+        &self,
+        manner: ClientOptions,
+        on_push: PushHandler,
+    ) -> anyhow::Result<SdkClient> {
+        let opened = SdkClient::open_with_options(manner, grpc_address(self.address), on_push);
         Ok(timeout(REQUEST_TIMEOUT, opened).await.context("connect")??)
     }
 
-    async fn open(&self) -> anyhow::Result<Sdk> {
+    async fn open_client(&self) -> anyhow::Result<SdkClient> {
         self.open_with_options(self.client_options(), ignore_pushes())
             .await
     }
 
-    async fn open_many(&self, count: usize) -> anyhow::Result<Vec<Sdk>> {
+    async fn open_clients(&self, count: usize) -> anyhow::Result<Vec<SdkClient>> {
         stream::iter(0..count)
-            .map(|_| self.open())
+            .map(|_| self.open_client())
             .buffered(CONCURRENCY)
             .try_collect()
             .await
@@ -142,22 +152,22 @@ impl CapacityPlan {
 
 /// Runs `work` for each client, with limited concurrency. `work` also gets the index of the client.
 async fn for_each_client(
-    clients: &mut [Sdk],
-    work: impl AsyncFn(usize, &mut Sdk) -> anyhow::Result<()>,
+    clients: &mut [SdkClient],
+    work: impl AsyncFn(usize, &mut SdkClient) -> anyhow::Result<()>,
 ) -> anyhow::Result<()> {
     let all = stream::iter(clients.iter_mut().enumerate().map(Ok));
     all.try_for_each_concurrent(CONCURRENCY, |(number, client)| work(number, client))
         .await
 }
 
-async fn send_request(client: &mut Sdk, request: &impl Message) -> anyhow::Result<Payload> {
+async fn send_request(client: &mut SdkClient, request: &impl Message) -> anyhow::Result<Payload> {
     Ok(timeout(REQUEST_TIMEOUT, client.send_request(request))
         .await
         .context("request timed out")??)
 }
 
 /// Listens to configs that do not exist. A listener uses the same memory whether or not its config exists.
-async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
+async fn listen(client: &mut SdkClient, names: impl Iterator<Item = String>) -> anyhow::Result<()> {
     let context = |name: String| ListenContext {
         data_id: name.into(),
         group: GROUP.into(),
@@ -171,7 +181,7 @@ async fn listen(client: &mut Sdk, names: impl Iterator<Item = String>) -> anyhow
     Ok(())
 }
 
-fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
+fn subscribe_request(service: &str) -> SubscribeServiceRequest<'_> {
     SubscribeServiceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),
@@ -183,7 +193,7 @@ fn subscription(service: &str) -> SubscribeServiceRequest<'_> {
 /// Sets the instances of a client in a service. `described` is the value of their only metadata entry; if it is empty,
 /// they have no metadata.
 pub(crate) async fn register(
-    client: &mut Sdk,
+    client: &mut SdkClient,
     service: &str,
     numbers: std::ops::Range<usize>,
     described: &str,
@@ -197,7 +207,7 @@ pub(crate) async fn register(
     let registrations: Vec<_> = numbers.map(registration).collect();
     let instances = registrations
         .iter()
-        .map(|one| one.message(REGISTER, &metadata).instance);
+        .map(|one| one.grpc_request(REGISTER, &metadata).instance);
     let request = BatchInstanceRequest {
         service_name: service.into(),
         group_name: GROUP.into(),
@@ -209,7 +219,7 @@ pub(crate) async fn register(
     Ok(())
 }
 
-fn mib(bytes: u64) -> f64 {
+fn bytes_to_mib(bytes: u64) -> f64 {
     bytes as f64 / f64::from(1 << 20)
 }
 

@@ -4,11 +4,11 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::capacity::{self, CapacityPlan, Case};
+use loadtest::capacity::{self, CapacityPlan, CapacityCase};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait};
 
 #[derive(Debug, Args)]
 pub(super) struct CapacityArguments {
@@ -19,15 +19,15 @@ pub(super) struct CapacityArguments {
     /// option.
     #[arg(long)]
     memory: Option<String>,
-    /// Cases to run.
+    /// Capacity test cases to run.
     #[arg(
         long,
         value_enum,
         value_delimiter = ',',
         default_value = "listeners,subscriptions,instances,wide,config"
     )]
-    case: Vec<Case>,
-    /// Fractions of the full size; one run per value.
+    case: Vec<CapacityCase>,
+    /// Scale factors, where 1 is the test case's full size; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [0.1, 0.333, 1.0])]
     scale: Vec<f64>,
     /// Override the number of listeners or subscriptions per client, or instances per service.
@@ -48,7 +48,7 @@ pub(super) struct CapacityArguments {
 }
 
 pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
-    let overflows = arguments.case.contains(&Case::Overflow);
+    let overflows = arguments.case.contains(&CapacityCase::Overflow);
     anyhow::ensure!(
         !overflows || arguments.memory.is_some(),
         "the case `overflow` needs --memory"
@@ -59,24 +59,24 @@ pub(super) async fn run(arguments: CapacityArguments) -> anyhow::Result<()> {
         "--scale must be greater than 0 and at most 1"
     );
     for case in &arguments.case {
-        let scales = if *case == Case::Overflow {
+        let scales = if *case == CapacityCase::Overflow {
             &[1.0]
         } else {
             &*arguments.scale
         };
         for scale in scales {
-            run_one(&arguments, *case, *scale).await?;
+            run_case(&arguments, *case, *scale).await?;
         }
     }
     Ok(())
 }
 
-async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyhow::Result<()> {
+async fn run_case(arguments: &CapacityArguments, case: CapacityCase, scale: f64) -> anyhow::Result<()> {
     let (scratch, port) = (
         ScratchDir::new(None, "loadtest-capacity")?,
         ports::free_port_pairs(1)?[0],
     );
-    let mut program = single_node(&arguments.server, port, &scratch)?;
+    let mut program = single_node_program(&arguments.server, port, &scratch)?;
     let memory = arguments
         .memory
         .clone()
@@ -88,7 +88,7 @@ async fn run_one(arguments: &CapacityArguments, case: Case, scale: f64) -> anyho
         address: address.parse()?,
         pids: vec![server.pid()],
         scale,
-        each: arguments.each,
+        items_per_owner: arguments.each,
         own_names: arguments.own_names,
         metadata_bytes: arguments.metadata,
         offers_gzip: !arguments.plain,

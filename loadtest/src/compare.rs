@@ -13,16 +13,17 @@ use std::time::Duration;
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 
-use crate::figures::RunResults;
-use crate::peers::{Peer, RunningServer};
+use crate::peers::{ServerSpec, RunningServer};
 use crate::process::ScratchDir;
-use crate::run::{Plan, Workload, run};
+use crate::results::RunResults;
+use crate::run::{LoadPlan, Workload, run};
+use crate::statistics::{Summary, median};
 
-/// A comparison, as described in the file.
+/// Settings of a server comparison, loaded from a JSON file.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Comparison {
-    /// Number of rounds.
+    /// Number of measurement rounds.
     #[serde(default = "default_rounds")]
     pub rounds: usize,
     /// Duration of a measurement, in seconds.
@@ -35,7 +36,7 @@ pub struct Comparison {
     #[serde(default = "default_connections")]
     pub connections: Vec<usize>,
     /// Workloads, each measured separately.
-    #[serde(default = "default_work")]
+    #[serde(default = "default_workloads")]
     pub work: Vec<Workload>,
     /// Content size in bytes.
     #[serde(default = "default_size")]
@@ -44,7 +45,7 @@ pub struct Comparison {
     #[serde(default = "default_keys")]
     pub keys: u32,
     /// The servers to be compared. Ratios refer to the first one.
-    pub peers: Vec<Peer>,
+    pub peers: Vec<ServerSpec>,
 }
 
 fn default_rounds() -> usize {
@@ -59,7 +60,7 @@ fn default_warm_up() -> f64 {
 fn default_connections() -> Vec<usize> {
     vec![32]
 }
-fn default_work() -> Vec<Workload> {
+fn default_workloads() -> Vec<Workload> {
     vec![Workload::Write, Workload::Read]
 }
 fn default_size() -> usize {
@@ -73,14 +74,14 @@ fn default_keys() -> u32 {
 pub struct Report {
     /// All runs in the order in which they took place.
     pub runs: Vec<RunResults>,
-    /// One row for each combination of workload, number of connections and peer.
-    pub rows: Vec<Row>,
+    /// One row for each combination of workload, number of connections and server.
+    pub rows: Vec<ComparisonRow>,
 }
 
-/// Medians of a peer over all rounds.
+/// Median results of one server over all rounds.
 #[derive(Debug, Serialize)]
-pub struct Row {
-    /// Name of the peer.
+pub struct ComparisonRow {
+    /// Name of the compared server.
     pub name: String,
     /// Name of the workload.
     pub work: &'static str,
@@ -88,10 +89,10 @@ pub struct Row {
     pub connections: usize,
     /// Median number of correct responses per second.
     pub per_second: f64,
-    /// Median CPU time of the server per operation, in µs, for all processes of the peer.
+    /// Median CPU time of the server per operation, in µs, for all processes of that server.
     pub cpu_us_per_op: f64,
-    /// Ratio of this CPU time to that of the first peer in the same round: lowest, median and highest. Below 1 is
-    /// better.
+    /// Ratio of the CPU time per operation to that of the first server in the same round: lowest, median and
+    /// highest. Below 1 is better.
     pub cpu_ratio: [f64; 3],
     /// Number of wrong, rejected, missing and lost responses in all rounds.
     pub errors: u64,
@@ -117,8 +118,8 @@ impl Comparison {
         Ok(comparison)
     }
 
-    /// Removes all peers but these; keeps all if `names` is empty. Fails if a name does not exist.
-    pub fn retain_peers(&mut self, names: &[String]) -> anyhow::Result<()> {
+    /// Keeps only the named servers, or all if `names` is empty. Fails if a name does not exist.
+    pub fn retain_servers(&mut self, names: &[String]) -> anyhow::Result<()> {
         for name in names {
             anyhow::ensure!(
                 self.peers.iter().any(|peer| peer.name == *name),
@@ -131,8 +132,8 @@ impl Comparison {
         Ok(())
     }
 
-    /// Starts the peers, measures them alternately, and returns the report. `tell` receives a progress line after each
-    /// run.
+    /// Starts the servers, measures them alternately, and returns the report. `tell` receives a progress line
+    /// after each run.
     pub async fn run(&self, scratch: &ScratchDir, mut tell: impl FnMut(&str)) -> anyhow::Result<Report> {
         let mut running = Vec::new();
         for (number, peer) in self.peers.iter().enumerate() {
@@ -146,7 +147,7 @@ impl Comparison {
             for work in &self.work {
                 for connections in &self.connections {
                     for peer in &mut running {
-                        let figures = run(self.plan(peer, *work, *connections, round)).await?;
+                        let figures = run(self.build_plan(peer, *work, *connections, round)).await?;
                         tell(&figures.summary_line());
                         runs.push(figures);
                         peer.check_alive()?;
@@ -154,15 +155,21 @@ impl Comparison {
                 }
             }
         }
-        let rows = self.rows(&runs);
+        let rows = self.build_rows(&runs);
         Ok(Report { runs, rows })
     }
 
-    fn plan(&self, running: &RunningServer, work: Workload, connections: usize, round: usize) -> Plan {
-        Plan {
+    fn build_plan(
+        &self,
+        running: &RunningServer,
+        workload: Workload,
+        connections: usize,
+        round: usize,
+    ) -> LoadPlan {
+        LoadPlan {
             name: running.peer.name.clone(),
             addresses: running.addresses.clone(),
-            work,
+            workload,
             connections,
             duration: Duration::from_secs_f64(self.seconds),
             warm_up: Duration::from_secs_f64(self.warm_up_seconds),
@@ -176,7 +183,7 @@ impl Comparison {
         }
     }
 
-    fn rows(&self, runs: &[RunResults]) -> Vec<Row> {
+    fn build_rows(&self, runs: &[RunResults]) -> Vec<ComparisonRow> {
         let mut rows = Vec::new();
         let mut groups: BTreeMap<(&'static str, usize), BTreeMap<&str, Vec<&RunResults>>> = BTreeMap::new();
         for figures in runs {
@@ -197,21 +204,14 @@ impl Comparison {
                     .iter()
                     .zip(first.into_iter().flatten())
                     .map(|(mine, first)| cpu(mine) / cpu(first));
-                let mut ratios: Vec<f64> = ratios.filter(|ratio| ratio.is_finite()).collect();
-                let middle = median(&mut ratios);
-                rows.push(Row {
+                let ratios = Summary::from_values(ratios.filter(|ratio| ratio.is_finite()));
+                rows.push(ComparisonRow {
                     name: peer.name.clone(),
                     work,
                     connections: *connections,
-                    per_second: median(
-                        &mut mine.iter().map(|figures| figures.per_second).collect::<Vec<_>>(),
-                    ),
-                    cpu_us_per_op: median(&mut mine.iter().map(cpu).collect::<Vec<_>>()),
-                    cpu_ratio: [
-                        ratios.first().copied().unwrap_or(0.0),
-                        middle,
-                        ratios.last().copied().unwrap_or(0.0),
-                    ],
+                    per_second: median(mine.iter().map(|figures| figures.per_second)).unwrap_or(0.0),
+                    cpu_us_per_op: median(mine.iter().map(cpu)).unwrap_or(0.0),
+                    cpu_ratio: ratios.map_or([0.0; 3], |ratios| [ratios.min, ratios.median, ratios.max]),
                     errors: mine.iter().map(|figures| figures.errors.total()).sum(),
                 });
             }
@@ -220,16 +220,10 @@ impl Comparison {
     }
 }
 
-/// Sorts the values and returns the middle one; 0 if there are none.
-fn median(values: &mut [f64]) -> f64 {
-    values.sort_by(f64::total_cmp);
-    values.get(values.len() / 2).copied().unwrap_or(0.0)
-}
-
 impl Report {
     /// Renders the rows as a Markdown table.
     #[must_use]
-    pub fn table(&self) -> String {
+    pub fn markdown_table(&self) -> String {
         let mut out = Vec::new();
         let _ = writeln!(
             out,
@@ -256,11 +250,5 @@ mod tests {
     fn unknown_field_is_rejected() {
         let wrong = r#"{"peers": [], "round": 3}"#;
         assert!(serde_json::from_str::<Comparison>(wrong).is_err());
-    }
-
-    #[test]
-    fn median_is_middle_of_sorted_values() {
-        assert!((median(&mut [3.0, 1.0, 2.0]) - 2.0).abs() < f64::EPSILON);
-        assert!(median(&mut []).abs() < f64::EPSILON);
     }
 }

@@ -16,17 +16,17 @@ use serde::Serialize;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk};
+use crate::grpc::{ClientOptions, PushHandler, SdkClient};
+use crate::idle_connections::open_connections_with_options;
 use crate::procfs;
-use crate::sessions::open_many;
+use crate::results::{Latency, latency_histogram, record_latency};
 
 pub mod config;
 
-/// Time after which a client counts as missing. Nacos repeats a push after three seconds.
+/// Time after which a notification counts as missing. Nacos retries a push after three seconds.
 pub(crate) const NOTIFICATION_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// Parameters of the measurement.
+/// Parameters of the notification fan-out measurement.
 #[derive(Debug, Clone)]
 pub struct FanoutPlan {
     /// Name of the server, for the report.
@@ -44,17 +44,17 @@ pub struct FanoutPlan {
 /// Results of a fan-out run. Times are measured from when a change is sent.
 #[derive(Debug, Clone, Serialize)]
 pub struct FanoutResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of listening connections.
     pub clients: usize,
     /// Number of measured changes.
     pub publishes: u32,
-    /// Notifications of clients, summed over all changes.
+    /// Total number of notifications received, over all changes.
     pub told: u64,
     /// Missing notifications: a client was not notified of a change within thirty seconds.
     pub missing: u64,
-    /// Notifications beyond the first one per client and change.
+    /// Number of duplicate notifications for the same client and change.
     pub repeated: u64,
     /// Time until a change was acknowledged.
     pub publish_us: Latency,
@@ -76,11 +76,14 @@ pub(crate) trait FanoutTarget {
     /// Pause before and after each change.
     const PAUSE: Duration;
 
+    /// Options of the clients. Nacos accepts subscriptions only from naming clients.
+    const CLIENT: ClientOptions;
+
     /// Returns the function that recognises the pushes about a change.
     fn push_matcher(&self) -> PushMatcher;
 
     /// Makes a client listen to changes from now on.
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()>;
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()>;
 
     /// Applies a change, and returns when it is acknowledged. Change numbers start at 1 and increase.
     async fn change(&mut self, number: u32) -> anyhow::Result<()>;
@@ -89,16 +92,16 @@ pub(crate) trait FanoutTarget {
 /// Data shared by the push handlers of all clients.
 struct PushTracker {
     epoch: Instant,
-    tells: PushMatcher,
-    /// Number of the current change. Each client keeps the number of the last change of which it was notified.
+    matcher: PushMatcher,
+    /// Sequence number of the change being measured. Each client tracks the last one that it was notified of.
     round: AtomicU32,
-    told: AtomicU64,
+    notified: AtomicU64,
     repeated: AtomicU64,
-    wanted: u64,
-    all_told: Notify,
+    expected: u64,
+    all_notified: Notify,
 }
 
-/// The last change of which a client was notified, and when, in microseconds since the epoch of the shared state.
+/// The last change that a client was notified of, and the time in µs since the tracker was created.
 #[derive(Default)]
 struct LastNotification {
     round: AtomicU32,
@@ -106,15 +109,15 @@ struct LastNotification {
 }
 
 impl PushTracker {
-    fn new(tells: PushMatcher, wanted: usize) -> PushTracker {
+    fn new(matcher: PushMatcher, wanted: usize) -> PushTracker {
         PushTracker {
             epoch: Instant::now(),
-            tells,
+            matcher,
             round: AtomicU32::new(0),
-            told: AtomicU64::new(0),
+            notified: AtomicU64::new(0),
             repeated: AtomicU64::new(0),
-            wanted: wanted as u64,
-            all_told: Notify::new(),
+            expected: wanted as u64,
+            all_notified: Notify::new(),
         }
     }
 
@@ -126,7 +129,7 @@ impl PushTracker {
         // The time is taken first, so that it does not include reading the push.
         let now_us = self.now_us();
         let round = self.round.load(Ordering::Acquire);
-        if !(self.tells)(push, round) {
+        if !(self.matcher)(push, round) {
             return;
         }
         if slot.round.swap(round, Ordering::AcqRel) == round {
@@ -134,42 +137,50 @@ impl PushTracker {
             return;
         }
         slot.at_us.store(now_us, Ordering::Release);
-        if self.told.fetch_add(1, Ordering::AcqRel) + 1 == self.wanted {
-            self.all_told.notify_one();
+        if self.notified.fetch_add(1, Ordering::AcqRel) + 1 == self.expected {
+            self.all_notified.notify_one();
         }
     }
 }
 
-/// Performs the measurement with servers that are already running.
+/// Measures notification latency on servers that are already running.
 pub(crate) async fn measure<S: FanoutTarget>(
     plan: &FanoutPlan,
     http: &[SocketAddr],
     mut subject: S,
 ) -> anyhow::Result<FanoutResults> {
     let board = Arc::new(PushTracker::new(subject.push_matcher(), plan.clients));
-    let before = rss(plan)?;
+    let before = server_rss_bytes(plan)?;
     let slots: Arc<Vec<LastNotification>> =
         Arc::new((0..plan.clients).map(|_| LastNotification::default()).collect());
-    // These are kept until the end, since a closed connection is no longer notified.
+    // Keep the clients until the end, since a closed connection receives no pushes.
     let _clients = connect_clients(plan, http, &subject, &board, &slots).await?;
-    let held = rss(plan)?;
+    let held = server_rss_bytes(plan)?;
     sleep(S::PAUSE).await;
 
-    // The first change is not measured. It creates the object, and fills caches.
+    // The first change is not measured. It creates the config or instance, and fills caches.
     FanoutSamples::new()
-        .change(&board, &slots, &mut subject, 1)
+        .measure_change(&board, &slots, &mut subject, 1)
         .await?;
     board.repeated.store(0, Ordering::Relaxed);
     let cpu = procfs::usage(&plan.pids)?.cpu;
     let mut collected = FanoutSamples::new();
     for number in 0..plan.publishes {
-        collected.change(&board, &slots, &mut subject, number + 2).await?;
+        collected
+            .measure_change(&board, &slots, &mut subject, number + 2)
+            .await?;
     }
     let cpu = procfs::usage(&plan.pids)?.cpu.saturating_sub(cpu);
-    let told = collected.told.len();
-    #[expect(clippy::cast_precision_loss, reason = "counts and bytes stay far below 2^52")]
+    let told = collected.notified.len();
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let per = |amount: f64, count: u64| (!plan.pids.is_empty()).then_some(amount / count.max(1) as f64);
-    #[expect(clippy::cast_precision_loss, reason = "bytes stay far below 2^52")]
+    #[expect(
+        clippy::cast_precision_loss,
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
+    )]
     let grown_kib = held.saturating_sub(before) as f64 / 1024.0;
     Ok(FanoutResults {
         name: plan.name.clone(),
@@ -179,14 +190,14 @@ pub(crate) async fn measure<S: FanoutTarget>(
         missing: collected.missing,
         repeated: board.repeated.load(Ordering::Relaxed),
         publish_us: Latency::from_histogram(&collected.changed),
-        told_us: Latency::from_histogram(&collected.told),
+        told_us: Latency::from_histogram(&collected.notified),
         last_us: Latency::from_histogram(&collected.last),
         server_cpu_us_per_push: per(cpu.as_secs_f64() * 1e6, told),
         server_kib_per_client: per(grown_kib, plan.clients as u64),
     })
 }
 
-fn rss(plan: &FanoutPlan) -> anyhow::Result<u64> {
+fn server_rss_bytes(plan: &FanoutPlan) -> anyhow::Result<u64> {
     Ok(procfs::usage(&plan.pids)?.rss_bytes)
 }
 
@@ -196,7 +207,7 @@ async fn connect_clients<S: FanoutTarget>(
     subject: &S,
     board: &Arc<PushTracker>,
     slots: &Arc<Vec<LastNotification>>,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     let on_push = |number: usize| -> PushHandler {
         let (board, slots) = (Arc::clone(board), Arc::clone(slots));
         Arc::new(move |push: &Payload| {
@@ -205,17 +216,17 @@ async fn connect_clients<S: FanoutTarget>(
             }
         })
     };
-    let mut clients = open_many(plan.clients, http, &on_push).await?;
+    let mut clients = open_connections_with_options(S::CLIENT, plan.clients, http, &on_push).await?;
     for client in &mut clients {
         subject.join(client).await?;
     }
     Ok(clients)
 }
 
-/// Results collected so far.
+/// Latency samples collected so far.
 struct FanoutSamples {
     changed: hdrhistogram::Histogram<u64>,
-    told: hdrhistogram::Histogram<u64>,
+    notified: hdrhistogram::Histogram<u64>,
     last: hdrhistogram::Histogram<u64>,
     missing: u64,
 }
@@ -223,29 +234,29 @@ struct FanoutSamples {
 impl FanoutSamples {
     fn new() -> Self {
         Self {
-            changed: histogram(),
-            told: histogram(),
-            last: histogram(),
+            changed: latency_histogram(),
+            notified: latency_histogram(),
+            last: latency_histogram(),
             missing: 0,
         }
     }
 
     /// Applies one change, waits until all clients are notified, and pauses.
-    async fn change<S: FanoutTarget>(
+    async fn measure_change<S: FanoutTarget>(
         &mut self,
         board: &PushTracker,
         slots: &[LastNotification],
         subject: &mut S,
         number: u32,
     ) -> anyhow::Result<()> {
-        board.told.store(0, Ordering::Release);
-        // From here on pushes count for this change. Numbers begin at 1, since 0 in a slot stands for "never".
+        board.notified.store(0, Ordering::Release);
+        // Later pushes are attributed to this change. Change numbers start at 1; 0 means "never notified".
         board.round.store(number, Ordering::Release);
         let sent_us = board.now_us();
         subject.change(number).await?;
-        record(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
+        record_latency(&mut self.changed, Duration::from_micros(board.now_us() - sent_us));
         // After a timeout the missing clients are counted below.
-        let _ = timeout(NOTIFICATION_TIMEOUT, board.all_told.notified()).await;
+        let _ = timeout(NOTIFICATION_TIMEOUT, board.all_notified.notified()).await;
         let mut last_us = 0;
         for slot in slots {
             if slot.round.load(Ordering::Acquire) != number {
@@ -253,10 +264,10 @@ impl FanoutSamples {
                 continue;
             }
             let took_us = slot.at_us.load(Ordering::Acquire).saturating_sub(sent_us);
-            record(&mut self.told, Duration::from_micros(took_us));
+            record_latency(&mut self.notified, Duration::from_micros(took_us));
             last_us = last_us.max(took_us);
         }
-        record(&mut self.last, Duration::from_micros(last_us));
+        record_latency(&mut self.last, Duration::from_micros(last_us));
         sleep(S::PAUSE).await;
         Ok(())
     }
@@ -294,7 +305,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn client_counts_once_per_change_and_only_matching_pushes() {
+    fn duplicate_and_unrelated_pushes_are_not_counted() {
         let board = PushTracker::new(
             Arc::new(|push, _| push.type_name() == ConfigChangeNotifyRequest::TYPE),
             2,
@@ -303,13 +314,13 @@ mod tests {
         let slot = LastNotification::default();
         let counts = || {
             (
-                board.told.load(Ordering::Relaxed),
+                board.notified.load(Ordering::Relaxed),
                 board.repeated.load(Ordering::Relaxed),
             )
         };
         let read = |bytes| Payload::decode(bytes).expect("a payload");
-        let ours = read(proto::nacos::payload(&ConfigChangeNotifyRequest::default()));
-        let others = read(proto::nacos::payload(&NotifySubscriberRequest::default()));
+        let ours = read(proto::nacos::encode_payload(&ConfigChangeNotifyRequest::default()));
+        let others = read(proto::nacos::encode_payload(&NotifySubscriberRequest::default()));
         board.record_push(&slot, &others);
         assert_eq!(counts(), (0, 0));
         board.record_push(&slot, &ours);

@@ -1,9 +1,9 @@
 //! Measures syncing with another registry: the initial sync of many configs and services, the propagation delay in each
 //! direction, and the memory and CPU time of both servers.
 
-mod ledger;
+mod liveness;
 pub mod migration;
-mod sides;
+mod servers;
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -15,14 +15,14 @@ use serde::Serialize;
 use serde_json::Value;
 use tokio::time::{Instant, sleep, timeout};
 
-use self::sides::RegistryClient;
-pub use self::sides::Server;
+use self::servers::RegistryClient;
+pub use self::servers::ServerBinary;
 use crate::content::SeededRng;
-use crate::grpc::{Sdk, grpc_address, ignore_pushes};
+use crate::grpc::{SdkClient, grpc_address, ignore_pushes};
 use crate::naming::fanout::register;
 use crate::process::ScratchDir;
 use crate::procfs;
-use crate::stored::join_all;
+use crate::stored_configs::join_all;
 
 /// Timeout of the initial sync. Exceeding it fails the run.
 const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);
@@ -30,47 +30,47 @@ const INITIAL_SYNC_TIMEOUT: Duration = Duration::from_secs(1_200);
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(120);
 /// Interval at which the propagation of a change is checked.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
-/// Number of connections that fill a server.
+/// Number of connections that publish the initial configs.
 const FILL_CONNECTIONS: usize = 32;
-/// Reserved number of the instance that is repeatedly registered and removed.
+/// Reserved ID of the instance that is repeatedly registered and removed.
 const PROBE_INSTANCE: u32 = 1 << 23;
 
-/// Parameters of the measurement.
+/// Parameters of the registry sync measurement.
 #[derive(Debug, Clone)]
 pub struct RegistrySyncPlan {
     /// Path to the rnacos binary.
     pub server: PathBuf,
     /// The remote server to sync with.
-    pub followed: Server,
+    pub remote: ServerBinary,
     /// Number of configs on the remote server.
     pub configs: u32,
-    /// Number of services. Half of them are registered on each side.
+    /// Number of services. Half of them are registered in each of the two registries.
     pub services: u32,
     /// Number of instances of each service.
     pub instances: u32,
-    /// Size of each content, in bytes.
+    /// Content size of each config, in bytes.
     pub size: usize,
-    /// Number of changes of each type.
+    /// Number of config and instance changes of each type whose sync delay is measured.
     pub changes: usize,
     /// Duration of the idle period in which CPU time is measured.
-    pub rest: Duration,
+    pub idle_period: Duration,
 }
 
 /// Propagation delay of one type of change.
 #[derive(Debug, Clone, Serialize)]
 pub struct PropagationDelay {
-    /// What was changed, and where.
+    /// Description of the change, including the registry in which it was made.
     pub what: String,
-    /// Median, in milliseconds.
+    /// Median propagation delay, in milliseconds.
     pub p50_ms: u64,
-    /// Maximum, in milliseconds.
+    /// Maximum propagation delay, in milliseconds.
     pub longest_ms: u64,
 }
 
 /// Resource usage of a server.
 #[derive(Debug, Clone, Serialize)]
 pub struct ServerCosts {
-    /// Name of the server.
+    /// Name of the server under test.
     pub server: String,
     /// CPU time of the initial sync, in seconds.
     pub copy_cpu_seconds: f64,
@@ -91,11 +91,11 @@ pub struct SyncResults {
     pub services: u32,
     /// Number of instances of each service.
     pub instances: u32,
-    /// Time from the command until the initial sync was complete, in seconds.
+    /// Time from starting the sync until the initial sync was complete, in seconds.
     pub copy_seconds: f64,
     /// Propagation delays of later changes.
     pub arrivals: Vec<PropagationDelay>,
-    /// Number of instances that either side did not list at the end.
+    /// Number of instances that the local or the remote registry did not list at the end.
     pub missing: u64,
     /// Resource usage of the local server, then of the remote one.
     pub costs: Vec<ServerCosts>,
@@ -148,16 +148,16 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
     // minute.
     anyhow::ensure!(
         copies >= plan.changes * 10,
-        "with {} changes, each side needs {} instances, got {copies}",
+        "measuring {} changes needs at least {} instances in each registry, got {copies}",
         plan.changes,
         plan.changes * 10
     );
     let scratch = ScratchDir::new(None, "loadtest-follow")?;
-    let ours = Server {
+    let ours = ServerBinary {
         path: plan.server.clone(),
         is_r_nacos: false,
     };
-    let there = plan.followed.start(1, &scratch.path().join("there")).await?;
+    let there = plan.remote.start(1, &scratch.path().join("there")).await?;
     let here = ours.start(1, &scratch.path().join("here")).await?;
     let (there_at, here_at): (SocketAddr, SocketAddr) =
         (there.addresses[0].parse()?, here.addresses[0].parse()?);
@@ -186,14 +186,14 @@ pub async fn run(plan: &RegistrySyncPlan) -> anyhow::Result<SyncResults> {
         .iter()
         .map(|pids| procfs::usage(pids))
         .collect::<Result<Vec<_>, _>>()?;
-    sleep(plan.rest).await;
+    sleep(plan.idle_period).await;
     let mut costs = Vec::new();
-    for (number, name) in [ours.peer(1).name, plan.followed.peer(1).name]
+    for (number, name) in [ours.to_server_spec(1).name, plan.remote.to_server_spec(1).name]
         .into_iter()
         .enumerate()
     {
         let now = procfs::usage(&pids[number])?;
-        let rest = now.since(resting[number]).cpu.as_secs_f64() / plan.rest.as_secs_f64().max(1e-3);
+        let rest = now.since(resting[number]).cpu.as_secs_f64() / plan.idle_period.as_secs_f64().max(1e-3);
         costs.push(ServerCosts {
             server: name,
             copy_cpu_seconds: copied[number].since(before[number]).cpu.as_secs_f64(),
@@ -219,44 +219,44 @@ fn data_id(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
-fn service(number: u32) -> String {
+fn service_name(number: u32) -> String {
     format!("load.follow.{number}")
 }
 
-/// Returns the number of an instance, from which its address is derived.
-fn instance(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
+/// Returns the index of an instance, from which its address is derived.
+fn instance_index(service: u32, number: u32, plan: &RegistrySyncPlan) -> u32 {
     service * plan.instances + number
 }
 
 async fn fill_configs(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<()> {
     let fillers = (0..FILL_CONNECTIONS).map(|filler| async move {
-        let (mut asker, mut dice) = (RegistryClient::new(at), SeededRng::new(filler as u64));
+        let (mut requester, mut rng) = (RegistryClient::new(at), SeededRng::new(filler as u64));
         for number in (0..plan.configs).skip(filler).step_by(FILL_CONNECTIONS) {
             let mut content = String::with_capacity(plan.size + 16);
             while content.len() < plan.size {
-                content.push_str(&format!("{:016x}", dice.next_u64()));
+                content.push_str(&format!("{:016x}", rng.next_u64()));
             }
             content.truncate(plan.size);
-            asker.publish(&data_id(number), &content).await?;
+            requester.publish(&data_id(number), &content).await?;
         }
         anyhow::Ok(())
     });
     join_all(fillers).await.map(drop)
 }
 
-/// Registers the instances of some services. A connection has one instance of a service.
+/// Registers the instances of some services. Each connection can register one instance per service.
 async fn register_all(
     at: SocketAddr,
     services: std::ops::Range<u32>,
     plan: &RegistrySyncPlan,
-) -> anyhow::Result<Vec<Sdk>> {
+) -> anyhow::Result<Vec<SdkClient>> {
     let owners = (0..plan.instances).map(|number| {
         let services = services.clone();
         async move {
-            let mut sdk = Sdk::open(grpc_address(at), ignore_pushes()).await?;
+            let mut sdk = SdkClient::open(grpc_address(at), ignore_pushes()).await?;
             for service_number in services {
-                let instance = instance(service_number, number, plan);
-                register(&mut sdk, &service(service_number), instance, &[]).await?;
+                let instance = instance_index(service_number, number, plan);
+                register(&mut sdk, &service_name(service_number), instance, &[]).await?;
             }
             anyhow::Ok(sdk)
         }
@@ -269,7 +269,7 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
     let rest = u64::from(plan.services * plan.instances) - half;
     let started = Instant::now();
     loop {
-        let status = console.status().await?;
+        let status = console.sync_status().await?;
         let count = |name: &str| status.get(name).and_then(Value::as_u64).unwrap_or_default();
         // The readiness probe of each server also counts as a config.
         let has_all = count("configs") >= u64::from(plan.configs)
@@ -279,12 +279,12 @@ async fn wait_for_initial_sync(plan: &RegistrySyncPlan, console: &mut RegistryCl
             return Ok(());
         }
         let is_late = started.elapsed() > INITIAL_SYNC_TIMEOUT;
-        anyhow::ensure!(!is_late, "the initial sync did not complete in time: {status}");
+        anyhow::ensure!(!is_late, "timed out waiting for the initial sync: {status}");
         sleep(Duration::from_millis(500)).await;
     }
 }
 
-/// Changes configs and instances on each side, and measures the time until the other side has each change.
+/// Changes configs and instances in each registry, and measures the time until the other registry has them.
 async fn measure_propagation(
     plan: &RegistrySyncPlan,
     here: SocketAddr,
@@ -301,11 +301,11 @@ async fn measure_propagation(
             created.push(config_propagation_time(from, to, &format!("{key}.new.{side}"), "created").await?);
             let mut reader = RegistryClient::new(to);
 
-            let name = service(change as u32 % plan.services.max(1));
-            let mut guest = Sdk::open(grpc_address(from), ignore_pushes()).await?;
+            let name = service_name(change as u32 % plan.services.max(1));
+            let mut guest = SdkClient::open(grpc_address(from), ignore_pushes()).await?;
             register(&mut guest, &name, PROBE_INSTANCE, &[]).await?;
             let lists_it = async |reader: &mut RegistryClient| {
-                let listed = reader.instances(&name).await?.unwrap_or_default();
+                let listed = reader.list_instances(&name).await?.unwrap_or_default();
                 anyhow::Ok(listed.contains(&PROBE_INSTANCE))
             };
             comings.push(
@@ -315,7 +315,7 @@ async fn measure_propagation(
             );
             drop(guest);
             let has_forgotten = async |reader: &mut RegistryClient| {
-                let listed = reader.instances(&name).await?;
+                let listed = reader.list_instances(&name).await?;
                 anyhow::Ok(listed.is_some_and(|listed| !listed.contains(&PROBE_INSTANCE)))
             };
             // r-nacos can take 18 s to notice that a client has disconnected.
@@ -340,7 +340,7 @@ async fn measure_propagation(
     Ok(found)
 }
 
-/// Publishes a config on one side, and measures the time until the other side has it.
+/// Publishes a config in one registry, and measures the time until the other registry has it.
 async fn config_propagation_time(
     from: SocketAddr,
     to: SocketAddr,
@@ -348,8 +348,9 @@ async fn config_propagation_time(
     content: &str,
 ) -> anyhow::Result<Duration> {
     RegistryClient::new(from).publish(key, content).await?;
-    let has_it =
-        async |reader: &mut RegistryClient| anyhow::Ok(reader.config(key).await?.as_deref() == Some(content));
+    let has_it = async |reader: &mut RegistryClient| {
+        anyhow::Ok(reader.get_config(key).await?.as_deref() == Some(content))
+    };
     let arrived = time_until_visible(&mut RegistryClient::new(to), has_it).await;
     arrived.with_context(|| key.to_owned())
 }
@@ -382,13 +383,16 @@ async fn time_until_visible(
     waited.context("timed out waiting for the change to be synced")?
 }
 
-/// Number of instances that a side does not list.
+/// Counts the instances that are missing from a registry.
 async fn count_missing_instances(plan: &RegistrySyncPlan, at: SocketAddr) -> anyhow::Result<u64> {
     let readers = (0..FILL_CONNECTIONS).map(|reader| async move {
-        let (mut asker, mut missing) = (RegistryClient::new(at), 0);
+        let (mut requester, mut missing) = (RegistryClient::new(at), 0);
         for number in (0..plan.services).skip(reader).step_by(FILL_CONNECTIONS) {
-            let listed = asker.instances(&service(number)).await?.unwrap_or_default();
-            let wanted = (0..plan.instances).map(|one| instance(number, one, plan));
+            let listed = requester
+                .list_instances(&service_name(number))
+                .await?
+                .unwrap_or_default();
+            let wanted = (0..plan.instances).map(|one| instance_index(number, one, plan));
             missing += wanted.filter(|one| !listed.contains(one)).count() as u64;
         }
         anyhow::Ok(missing)

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use clap::Args;
 use loadtest::follow::migration::{self, MigrationPlan};
-use loadtest::follow::{self, RegistrySyncPlan, Server};
+use loadtest::follow::{self, RegistrySyncPlan, ServerBinary};
 
 use crate::print_line;
 
@@ -20,16 +20,16 @@ pub(crate) struct SyncArguments {
     /// Number of configs.
     #[arg(long, default_value_t = 1_000)]
     configs: u32,
-    /// Number of services. Half of them are registered on each side.
+    /// Number of services. Half of them are registered in each of the two registries.
     #[arg(long, default_value_t = 200)]
     services: u32,
     /// Number of instances of each service.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u32).range(1..=100))]
     instances: u32,
-    /// Size of each content, in bytes.
+    /// Content size of each config, in bytes.
     #[arg(long, default_value_t = 1_024)]
     size: usize,
-    /// Number of changes of each type.
+    /// Number of config and instance changes of each type whose sync delay is measured.
     #[arg(long, default_value_t = 10)]
     changes: usize,
     /// Duration of the idle period in which CPU time is measured, in seconds.
@@ -63,19 +63,19 @@ pub(crate) struct MigrationArguments {
 }
 
 pub(crate) async fn run(arguments: SyncArguments) -> anyhow::Result<()> {
-    let followed = Server {
+    let remote = ServerBinary {
         is_r_nacos: arguments.r_nacos.is_some(),
         path: arguments.r_nacos.unwrap_or_else(|| arguments.server.clone()),
     };
     let figures = follow::run(&RegistrySyncPlan {
         server: arguments.server,
-        followed,
+        remote,
         configs: arguments.configs,
         services: arguments.services,
         instances: arguments.instances,
         size: arguments.size,
         changes: arguments.changes,
-        rest: Duration::from_secs_f64(arguments.rest),
+        idle_period: Duration::from_secs_f64(arguments.rest),
     })
     .await?;
     print_line(&if arguments.json {
@@ -105,7 +105,7 @@ pub(crate) async fn run_migration(arguments: MigrationArguments) -> anyhow::Resu
     } else {
         found.to_string()
     })?;
-    let is_whole = arguments.alone || found.is_complete();
+    let is_whole = arguments.alone || found.has_no_incomplete_lists();
     anyhow::ensure!(
         is_whole,
         "a subscriber missed a live instance, or r-nacos was incomplete for over 30 s"

@@ -15,20 +15,20 @@ use tokio::time::{Instant, sleep};
 
 use crate::content::ContentGenerator;
 use crate::procfs;
-use crate::run::{Plan, resolve};
-use crate::stored::{publish_all, read_back};
+use crate::run::{LoadPlan, resolve_addresses};
+use crate::stored_configs::{publish_all, read_back};
 
 /// Interval at which memory and disk usage are sampled while the node is idle.
 const SAMPLE_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Results for a filled node.
+/// Memory and disk usage of a node after all configs are published.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct Footprint {
     /// Number of published configs.
     pub configs: u32,
     /// Content size in bytes.
     pub content_bytes: usize,
-    /// Duration of publishing them, in seconds.
+    /// Time taken to publish all configs, in seconds.
     pub fill_seconds: f64,
     /// CPU time of the server per config, in µs.
     pub server_cpu_us_per_write: f64,
@@ -42,31 +42,32 @@ pub struct Footprint {
     pub disk_mib: f64,
     /// Peak disk usage of the data directory since the last write.
     pub disk_peak_mib: f64,
-    /// Configs that were not returned as published.
+    /// Number of configs that could not be read back correctly.
     pub unreadable: u64,
-    /// Measurements of the empty server; known if the harness has started it.
-    pub empty: Option<StartupFigures>,
-    /// Measurements after a restart with the same data directory; known if the harness has started the server.
-    pub again: Option<StartupFigures>,
+    /// Measurements of the empty server; `None` unless the harness started it.
+    pub empty: Option<StartupStats>,
+    /// Measurements after a restart with the same data directory; `None` unless the harness started the
+    /// server.
+    pub again: Option<StartupStats>,
 }
 
 /// Measurements of one server start.
 #[derive(Debug, Clone, Copy, Default, Serialize)]
-pub struct StartupFigures {
+pub struct StartupStats {
     /// Time from the start of the process until it returned acknowledged data, in seconds.
     pub seconds: f64,
-    /// Resident memory some seconds later.
+    /// Resident memory a few seconds after startup.
     pub rss_mib: f64,
     /// Disk usage of the data directory.
     pub disk_mib: f64,
-    /// Configs that were not returned as published.
+    /// Number of configs that could not be read back correctly.
     pub unreadable: u64,
 }
 
 /// Fills the node at `plan.addresses`, waits, and measures it. `plan.pids` and `dir` are its processes and data
 /// directory. Fails if the node cannot be filled. Configs that it does not return are counted.
-pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
-    let addresses = resolve(&plan.addresses)?;
+pub async fn fill_and_measure(plan: &LoadPlan, dir: &Path, settle: Duration) -> anyhow::Result<Footprint> {
+    let addresses = resolve_addresses(&plan.addresses)?;
     let contents = ContentGenerator::new(plan.seed, plan.size);
     let before = procfs::usage(&plan.pids)?;
     let started = Instant::now();
@@ -87,27 +88,27 @@ pub async fn fill_and_measure(plan: &Plan, dir: &Path, settle: Duration) -> anyh
         fill_seconds,
         server_cpu_us_per_write: cpu.as_secs_f64() * 1e6 / f64::from(plan.keys.max(1)),
         settle_seconds: settle.as_secs_f64(),
-        rss_mib: mib(usage.rss_bytes),
-        rss_peak_mib: mib(usage.rss_peak_bytes),
-        disk_mib: mib(disk),
-        disk_peak_mib: mib(disk_peak.max(disk)),
+        rss_mib: bytes_to_mib(usage.rss_bytes),
+        rss_peak_mib: bytes_to_mib(usage.rss_peak_bytes),
+        disk_mib: bytes_to_mib(disk),
+        disk_peak_mib: bytes_to_mib(disk_peak.max(disk)),
         unreadable: count_unreadable_configs(plan, &contents).await?,
         empty: None,
         again: None,
     })
 }
 
-/// Measures a server that took `seconds` from its start to its first response.
+/// Measures the memory and disk usage of a server that has just started. `seconds` is its startup time.
 pub async fn measure_start(
-    plan: &Plan,
+    plan: &LoadPlan,
     dir: &Path,
     seconds: f64,
     filled: bool,
-) -> anyhow::Result<StartupFigures> {
-    let mut start = StartupFigures {
+) -> anyhow::Result<StartupStats> {
+    let mut start = StartupStats {
         seconds,
-        rss_mib: mib(procfs::usage(&plan.pids)?.rss_bytes),
-        disk_mib: mib(disk_bytes(dir)?),
+        rss_mib: bytes_to_mib(procfs::usage(&plan.pids)?.rss_bytes),
+        disk_mib: bytes_to_mib(disk_bytes(dir)?),
         unreadable: 0,
     };
     if filled {
@@ -117,17 +118,17 @@ pub async fn measure_start(
     Ok(start)
 }
 
-/// Number of configs that are not returned as published.
-async fn count_unreadable_configs(plan: &Plan, contents: &ContentGenerator) -> anyhow::Result<u64> {
+/// Counts the configs that cannot be read back correctly.
+async fn count_unreadable_configs(plan: &LoadPlan, contents: &ContentGenerator) -> anyhow::Result<u64> {
     let published: Vec<_> = (0..plan.keys).map(|key| (key, 0)).collect();
-    let errors = read_back(plan, &resolve(&plan.addresses)?, contents, &published).await?;
+    let errors = read_back(plan, &resolve_addresses(&plan.addresses)?, contents, &published).await?;
     Ok(errors.lost)
 }
 
 impl Footprint {
     /// Number of configs that were not returned, in all checks.
     #[must_use]
-    pub fn total_unreadable(&self) -> u64 {
+    pub fn unreadable_config_count(&self) -> u64 {
         self.unreadable + self.again.map_or(0, |start| start.unreadable)
     }
 
@@ -178,10 +179,10 @@ pub fn disk_bytes(dir: &Path) -> io::Result<u64> {
     Ok(sum)
 }
 
-fn mib(bytes: u64) -> f64 {
+fn bytes_to_mib(bytes: u64) -> f64 {
     #[expect(
         clippy::cast_precision_loss,
-        reason = "bytes of one machine stay far below 2^52"
+        reason = "the values are far below 2^52, so they fit in an f64 exactly"
     )]
     let bytes = bytes as f64;
     bytes / f64::from(1 << 20)

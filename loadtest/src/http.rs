@@ -64,7 +64,7 @@ impl HttpResponse<'_> {
     /// Returns the value of the first header with this name, compared case-insensitively; `None` if there is none.
     #[must_use]
     pub fn header(&self, name: &str) -> Option<&str> {
-        header(self.head, name)
+        find_header(self.head, name)
     }
 
     /// Body as text. Bytes that are not UTF-8 are replaced.
@@ -89,16 +89,16 @@ pub struct Connection {
 }
 
 /// Offsets of the parts of a response in the buffer.
-struct Frame {
+struct ResponseLayout {
     status: u16,
     head_end: usize,
-    body: Body,
+    body: BodyLocation,
 }
 
-enum Body {
+enum BodyLocation {
     /// The body is `inbound[start..end]`.
     Plain { start: usize, end: usize },
-    /// The body is all of `joined`.
+    /// A chunked body, reassembled in the connection's `joined` buffer.
     Joined,
 }
 
@@ -140,8 +140,8 @@ impl Connection {
         let head = std::str::from_utf8(&self.inbound[..frame.head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
         let body = match frame.body {
-            Body::Plain { start, end } => &self.inbound[start..end],
-            Body::Joined => &self.joined,
+            BodyLocation::Plain { start, end } => &self.inbound[start..end],
+            BodyLocation::Joined => &self.joined,
         };
         Ok(HttpResponse {
             status: frame.status,
@@ -150,15 +150,15 @@ impl Connection {
         })
     }
 
-    async fn read_response(&mut self) -> Result<(Frame, bool), ExchangeError> {
+    async fn read_response(&mut self) -> Result<(ResponseLayout, bool), ExchangeError> {
         let head_end = self.read_head().await?;
         let head = std::str::from_utf8(&self.inbound[..head_end])
             .map_err(|_| ExchangeError::Malformed("headers are not valid UTF-8"))?;
-        let status = status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
-        let close = header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
-        let chunked =
-            header(head, "transfer-encoding").is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
-        let length = match header(head, "content-length") {
+        let status = parse_status(head).ok_or(ExchangeError::Malformed("invalid status line"))?;
+        let close = find_header(head, "connection").is_some_and(|value| value.eq_ignore_ascii_case("close"));
+        let chunked = find_header(head, "transfer-encoding")
+            .is_some_and(|v| v.to_ascii_lowercase().ends_with("chunked"));
+        let length = match find_header(head, "content-length") {
             Some(text) => Some(
                 text.parse::<usize>()
                     .map_err(|_| ExchangeError::Malformed("length"))?,
@@ -167,23 +167,23 @@ impl Connection {
         };
         let start = head_end + 4;
         let body = if status == 204 || status == 304 {
-            Body::Plain { start, end: start }
+            BodyLocation::Plain { start, end: start }
         } else if chunked {
             self.read_chunks(start).await?;
-            Body::Joined
+            BodyLocation::Joined
         } else if let Some(length) = length {
             let end = start.saturating_add(length);
             while self.inbound.len() < end {
                 self.read_more().await?;
             }
-            Body::Plain { start, end }
+            BodyLocation::Plain { start, end }
         } else {
             self.read_to_end().await?;
             return Ok((
-                Frame {
+                ResponseLayout {
                     status,
                     head_end,
-                    body: Body::Plain {
+                    body: BodyLocation::Plain {
                         start,
                         end: self.inbound.len(),
                     },
@@ -192,7 +192,7 @@ impl Connection {
             ));
         };
         Ok((
-            Frame {
+            ResponseLayout {
                 status,
                 head_end,
                 body,
@@ -206,7 +206,7 @@ impl Connection {
         let mut searched = 0_usize;
         loop {
             let from = searched.saturating_sub(3);
-            if let Some(at) = find(&self.inbound[from..], b"\r\n\r\n") {
+            if let Some(at) = find_bytes(&self.inbound[from..], b"\r\n\r\n") {
                 return Ok(from + at);
             }
             searched = self.inbound.len();
@@ -219,12 +219,12 @@ impl Connection {
         let mut at = start;
         loop {
             let line_end = loop {
-                if let Some(found) = find(&self.inbound[at.min(self.inbound.len())..], b"\r\n") {
+                if let Some(found) = find_bytes(&self.inbound[at.min(self.inbound.len())..], b"\r\n") {
                     break at + found;
                 }
                 self.read_more().await?;
             };
-            let size = chunk_size(&self.inbound[at..line_end])?;
+            let size = parse_chunk_size(&self.inbound[at..line_end])?;
             let from = line_end + 2;
             // After the last chunk come trailers, which the tested servers never send, and an empty line.
             while self.inbound.len() < from + size + 2 {
@@ -268,22 +268,22 @@ impl Connection {
     }
 }
 
-fn find(haystack: &[u8], needle: &[u8]) -> Option<usize> {
+fn find_bytes(haystack: &[u8], needle: &[u8]) -> Option<usize> {
     haystack.windows(needle.len()).position(|window| window == needle)
 }
 
-fn status(head: &str) -> Option<u16> {
+fn parse_status(head: &str) -> Option<u16> {
     head.strip_prefix("HTTP/1.")?.get(2..5)?.parse().ok()
 }
 
-fn header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
+fn find_header<'h>(head: &'h str, name: &str) -> Option<&'h str> {
     head.split("\r\n").skip(1).find_map(|line| {
         let (found, value) = line.split_once(':')?;
         found.eq_ignore_ascii_case(name).then(|| value.trim())
     })
 }
 
-fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
+fn parse_chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     let text = std::str::from_utf8(line).map_err(|_| ExchangeError::Malformed("invalid chunk size"))?;
     let digits = text.split(';').next().unwrap_or("").trim();
     let size =
@@ -296,7 +296,7 @@ fn chunk_size(line: &[u8]) -> Result<usize, ExchangeError> {
     Ok(size)
 }
 
-/// Replaces the contents of `out` by a request without a body.
+/// Replaces the contents of `out` with a request without a body.
 pub fn write_request(out: &mut Vec<u8>, method: &str, authority: &str, target: &str) {
     out.clear();
     for part in [method, " ", target, " HTTP/1.1\r\nHost: ", authority, "\r\n\r\n"] {
@@ -304,7 +304,7 @@ pub fn write_request(out: &mut Vec<u8>, method: &str, authority: &str, target: &
     }
 }
 
-/// Replaces the contents of `out` by a request with a form.
+/// Replaces the contents of `out` with a request that has a form body.
 pub fn write_form(out: &mut Vec<u8>, method: &str, authority: &str, target: &str, form: &[u8]) {
     out.clear();
     for part in [method, " ", target, " HTTP/1.1\r\nHost: ", authority] {
@@ -317,16 +317,16 @@ pub fn write_form(out: &mut Vec<u8>, method: &str, authority: &str, target: &str
 }
 
 /// Appends `name=value` to a form or query with percent encoding, after a `&` if it is not the first pair.
-pub fn push_pair(out: &mut Vec<u8>, name: &str, value: &[u8]) {
+pub fn append_form_field(out: &mut Vec<u8>, name: &str, value: &[u8]) {
     if !out.is_empty() {
         out.push(b'&');
     }
-    push_encoded(out, name.as_bytes());
+    append_percent_encoded(out, name.as_bytes());
     out.push(b'=');
-    push_encoded(out, value);
+    append_percent_encoded(out, value);
 }
 
-fn push_encoded(out: &mut Vec<u8>, value: &[u8]) {
+fn append_percent_encoded(out: &mut Vec<u8>, value: &[u8]) {
     const HEX: &[u8; 16] = b"0123456789ABCDEF";
     for &byte in value {
         if byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_' | b'.' | b'~') {
@@ -339,10 +339,10 @@ fn push_encoded(out: &mut Vec<u8>, value: &[u8]) {
 
 /// Encodes names and values as a query or form.
 #[must_use]
-pub fn encode(pairs: &[(&str, &str)]) -> String {
+pub fn encode_form(pairs: &[(&str, &str)]) -> String {
     let mut out = Vec::new();
     for (name, value) in pairs {
-        push_pair(&mut out, name, value.as_bytes());
+        append_form_field(&mut out, name, value.as_bytes());
     }
     String::from_utf8_lossy(&out).into_owned()
 }
@@ -352,7 +352,7 @@ mod tests {
     use super::*;
 
     /// Responds to every connection with the given bytes in pieces of `piece` bytes, then closes it.
-    async fn server(answer: &'static [u8], piece: usize) -> SocketAddr {
+    async fn start_mock_server(response: &'static [u8], piece: usize) -> SocketAddr {
         let listener = tokio::net::TcpListener::bind("127.0.0.1:0")
             .await
             .expect("loopback");
@@ -361,7 +361,7 @@ mod tests {
             let (mut stream, _) = listener.accept().await.expect("a client");
             let mut request = [0_u8; 1024];
             let _ = stream.read(&mut request).await;
-            for part in answer.chunks(piece) {
+            for part in response.chunks(piece) {
                 stream.write_all(part).await.expect("client reads");
                 tokio::task::yield_now().await;
             }
@@ -373,11 +373,11 @@ mod tests {
         bytes: &'static [u8],
         piece: usize,
     ) -> Result<(u16, String, bool), ExchangeError> {
-        let mut connection = Connection::open(server(bytes, piece).await)
+        let mut connection = Connection::open(start_mock_server(bytes, piece).await)
             .await
             .expect("connects");
-        let answer = connection.exchange(b"GET / HTTP/1.1\r\n\r\n").await?;
-        let (status, text) = (answer.status, answer.text());
+        let response = connection.exchange(b"GET / HTTP/1.1\r\n\r\n").await?;
+        let (status, text) = (response.status, response.text());
         Ok((status, text, connection.is_usable()))
     }
 
@@ -422,7 +422,7 @@ mod tests {
     #[test]
     fn forms_are_percent_encoded() {
         assert_eq!(
-            encode(&[("dataId", "a b&c"), ("content", "ü=1\n")]),
+            encode_form(&[("dataId", "a b&c"), ("content", "ü=1\n")]),
             "dataId=a%20b%26c&content=%C3%BC%3D1%0A"
         );
     }

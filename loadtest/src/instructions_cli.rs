@@ -12,10 +12,10 @@ use anyhow::Context as _;
 use clap::Args;
 use loadtest::content::ContentGenerator;
 use loadtest::process::{Program, ScratchDir};
-use loadtest::run::{Plan, VerificationLevel, Workload};
-use loadtest::{ports, stored};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload};
+use loadtest::{ports, stored_configs};
 
-use crate::{SYNC_METRIC, print_line, single_node, start_and_wait};
+use crate::{SYNC_METRIC, print_line, single_node_program, start_and_wait};
 
 /// File to which valgrind writes its counts.
 const COUNTS_FILE: &str = "counts";
@@ -53,11 +53,11 @@ pub(super) async fn run(arguments: InstructionsArguments) -> anyhow::Result<()> 
         let base = count_instructions(&arguments, server, 0).await?;
         let all = count_instructions(&arguments, server, arguments.rounds).await?;
         let each = all.saturating_sub(base) / publishes;
-        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to measure");
+        anyhow::ensure!(each > 0, "VOID: {publishes} publishes are too few to count instructions per publish");
         let percent = (each * 100).div_ceil(*first.get_or_insert(each));
         highest = highest.max(percent);
         print_line(&format!(
-            "{}: {each} instructions per publish over {publishes} publishes, {percent} %",
+            "{}: {each} instructions per publish over {publishes} publishes, {percent} % of the baseline",
             server.display()
         ))?;
     }
@@ -76,12 +76,12 @@ async fn count_instructions(
 ) -> anyhow::Result<u64> {
     let scratch = ScratchDir::new(arguments.scratch.as_deref(), "loadtest-instructions")?;
     let address = SocketAddr::from(([127, 0, 0, 1], ports::free_port_pairs(1)?[0]));
-    let program = wrap_in_valgrind(single_node(server, address.port(), &scratch)?);
+    let program = wrap_in_valgrind(single_node_program(server, address.port(), &scratch)?);
     let mut child = start_and_wait(&program, &address.to_string()).await?;
-    let plan = Plan {
+    let plan = LoadPlan {
         name: server.display().to_string(),
         addresses: vec![address.to_string()],
-        work: Workload::Write,
+        workload: Workload::Write,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -98,7 +98,7 @@ async fn count_instructions(
         Vec::from_iter(0..plan.keys),
     );
     for version in 0..=rounds {
-        stored::publish(&plan, &[address], &contents, &keys, version).await?;
+        stored_configs::publish(&plan, &[address], &contents, &keys, version).await?;
     }
     let status = child.terminate(SHUTDOWN_TIMEOUT)?;
     anyhow::ensure!(

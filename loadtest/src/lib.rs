@@ -10,55 +10,58 @@
 //! - [`process`]: child processes that always exit with their parent;
 //! - [`ports`]: free pairs of HTTP and gRPC ports; [`procfs`]: CPU time, memory and written bytes of a process;
 //! - [`content`]: keys and contents that can be checked without being stored;
-//! - [`stored`]: publishes a given list of configs;
+//! - [`stored_configs`]: publishes a given list of configs;
 //! - [`metrics`]: metrics of a server;
-//! - [`fanout`]: time until listeners are notified; [`sessions`]: many idle connections;
-//! - [`tools`]: many clients that poll for MCP servers;
-//! - [`logins`]: the cost of token validation; [`fleet`]: many applications that log in simultaneously;
-//! - [`capacity`]: memory and bytes sent at maximum scale; [`company`]: many applications over a working day;
+//! - [`fanout`]: time until listeners are notified; [`idle_connections`]: many idle connections;
+//! - [`mcp_polling`]: many clients that poll for MCP servers;
+//! - [`logins`]: the cost of token validation; [`login_storm`]: many applications that log in simultaneously;
+//! - [`capacity`]: memory and bytes sent at maximum scale; [`app_simulation`]: many applications over a working day;
 //! - [`follow`]: the cost of syncing with another registry, and the lists that subscribers see during a migration;
 //! - [`dns`]: the cost of a DNS query compared with a UDP echo;
 //! - [`footprint`]: memory and disk space of a node with many configs;
 //! - [`naming`]: instances, the time until subscribers are notified of them, and their costs;
-//! - [`run`]: closed and open loops; [`figures`]: their results as text and JSON;
+//! - [`run`]: closed and open loops; [`results`]: their results as text and JSON;
 //! - [`baseline_server`]: a minimal server as a lower bound of the costs; [`peers`]: servers started from a description;
 //!   [`compare`]: servers measured alternately; [`cluster`]: cost of a write per node, also with network delay
-//!   ([`relay`]); [`growth`]: costs as the number of configs grows.
+//!   ([`delay_proxy`]); [`growth`]: costs as the number of configs grows;
+//! - [`report`]: measures and writes the published benchmarks.
 
 mod baseline_grpc;
 mod baseline_push;
 pub mod baseline_server;
 pub mod capacity;
 pub mod cluster;
-pub mod company;
+pub mod app_simulation;
 pub mod compare;
 pub mod content;
 pub mod cpu_quota;
 pub mod dns;
 pub mod fanout;
-pub mod figures;
-pub mod fleet;
 pub mod follow;
 pub mod footprint;
 pub mod growth;
 pub mod grpc;
-mod grpc_work;
+mod grpc_workload;
 pub mod http;
+pub mod idle_connections;
+pub mod login_storm;
 pub mod logins;
-pub mod manual;
+pub mod doc_commands;
+pub mod mcp_polling;
 pub mod metrics;
 pub mod naming;
 pub mod peers;
 pub mod ports;
 pub mod process;
 pub mod procfs;
-pub mod relay;
+pub mod delay_proxy;
+pub mod report;
+pub mod results;
 pub mod run;
-pub mod sessions;
-pub mod stored;
-pub mod tools;
+mod statistics;
+pub mod stored_configs;
 pub mod traffic;
-pub mod work;
+pub mod workload;
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 

@@ -1,16 +1,17 @@
-//! The `logins` and `fleet` subcommands. `logins` starts two servers, one of which enforces authentication.
+//! The `logins` and `fleet` (login storm) subcommands. `logins` starts two servers, one of which enforces
+//! authentication.
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
 use anyhow::Context as _;
 use clap::Args;
-use loadtest::fleet::{Accounts, FleetPlan, run_login_storms};
-use loadtest::logins::{LoginsPlan, ServerUnderTest, enforce_authentication, measure_logins};
+use loadtest::login_storm::{Accounts, LoginStormPlan, run_login_storms};
+use loadtest::logins::{AuthBenchmarkPlan, ServerUnderTest, enforce_authentication, measure_logins};
 use loadtest::ports;
 use loadtest::process::ScratchDir;
 
-use crate::{print_line, single_node, start_and_wait};
+use crate::{print_line, single_node_program, start_and_wait};
 
 const PASSWORD: &str = "correct horse battery";
 
@@ -34,7 +35,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
     let mut running = Vec::new();
     for (port, applications) in ports::free_port_pairs(2)?.into_iter().zip([None, Some("false")]) {
         let scratch = ScratchDir::new(None, "loadtest-logins")?;
-        let mut program = single_node(&arguments.server, port, &scratch)?;
+        let mut program = single_node_program(&arguments.server, port, &scratch)?;
         let password = ("RNACOS_INIT_ADMIN_PASSWORD".to_owned(), PASSWORD.to_owned());
         program.environment.push(password);
         let applications =
@@ -49,14 +50,14 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
         running.push((subject, child, scratch));
     }
     let mut subjects = running.iter().map(|(subject, ..)| subject.clone());
-    let (guarded, open) = subjects
+    let (with_auth, without_auth) = subjects
         .next()
         .zip(subjects.next())
         .context("expected two servers")?;
-    enforce_authentication(guarded.address, PASSWORD).await?;
-    let plan = LoginsPlan {
-        guarded,
-        open,
+    enforce_authentication(with_auth.address, PASSWORD).await?;
+    let plan = AuthBenchmarkPlan {
+        with_auth,
+        without_auth,
         password: PASSWORD.to_owned(),
         tokens: arguments.tokens,
         checks: arguments.checks,
@@ -70,7 +71,7 @@ pub(super) async fn run(arguments: LoginsArguments) -> anyhow::Result<()> {
 }
 
 #[derive(Debug, Args)]
-pub(super) struct FleetArguments {
+pub(super) struct LoginStormArguments {
     /// HTTP address of a node that enforces authentication, such as `127.0.0.1:8848`. The gRPC port is the HTTP port
     /// plus 1,000.
     #[arg(long)]
@@ -90,9 +91,9 @@ pub(super) struct FleetArguments {
     json: bool,
 }
 
-pub(super) async fn run_fleet(arguments: FleetArguments) -> anyhow::Result<()> {
+pub(super) async fn run_login_storm(arguments: LoginStormArguments) -> anyhow::Result<()> {
     let accounts = arguments.accounts.iter().map(|text| parse_accounts(text));
-    let plan = FleetPlan {
+    let plan = LoginStormPlan {
         address: arguments.address,
         password: arguments.password,
         clients: arguments.clients,

@@ -1,4 +1,4 @@
-//! `loadtest`: load over HTTP and gRPC, listeners, subscribers, idle connections, the minimal server, and comparisons
+//! `loadtest`: load over HTTP and gRPC, listeners, subscribers, idle connections, the baseline server, and comparisons
 //! of servers.
 
 use std::io::Write as _;
@@ -12,12 +12,12 @@ use loadtest::baseline_server;
 use loadtest::compare::Comparison;
 use loadtest::fanout::{FanoutPlan, config as fanout};
 use loadtest::footprint::{self, Footprint};
+use loadtest::idle_connections::{IdlePlan, hold_idle_connections};
+use loadtest::mcp_polling::{McpPollingPlan, measure_mcp_polling};
 use loadtest::peers::wait_until_serving;
 use loadtest::ports;
-use loadtest::process::{Child, Program, ScratchDir, describe};
-use loadtest::run::{Plan, VerificationLevel, Workload, run};
-use loadtest::sessions::{IdlePlan, hold_idle_connections};
-use loadtest::tools::{McpPollingPlan, measure_mcp_polling};
+use loadtest::process::{Child, Program, ScratchDir, describe_exit_status};
+use loadtest::run::{LoadPlan, VerificationLevel, Workload, run};
 
 mod capacity_cli;
 mod cluster_cli;
@@ -43,10 +43,10 @@ struct Arguments {
 enum Command {
     /// Publish and read configs, and register, heartbeat and query instances, over HTTP and gRPC.
     #[command(visible_alias = "config")]
-    Run(ConfigArguments),
+    Run(RunArguments),
     /// Simulate many applications through startup, idle time, instance changes and a node failure, and verify their
     /// instance lists.
-    Company(naming_cli::WorkdayArguments),
+    Company(naming_cli::SimulationArguments),
     /// Measure the memory and traffic of one node at maximum scale, and its behaviour beyond its limits.
     Capacity(capacity_cli::CapacityArguments),
     /// Publish a config that many gRPC clients listen to, and measure the time until each is notified.
@@ -55,15 +55,15 @@ enum Command {
     /// notified.
     Push(naming_cli::PushArguments),
     /// Perform a rolling restart of a service's instances, and count the pushes to its subscribers.
-    Storm(naming_cli::StormArguments),
+    Storm(naming_cli::RollingRestartArguments),
     /// Register many instances, keep them alive, and measure resource usage; restart one node of a cluster.
-    Fill(naming_cli::FillArguments),
+    Fill(naming_cli::BulkRegistrationArguments),
     /// Register on each node of a cluster in turn, and measure the replication delay.
     Spread(naming_cli::PropagationArguments),
     /// Hold idle gRPC connections with heartbeats and churn, and report the server's memory usage.
     Idle(IdleArguments),
     /// Measure CPU usage and latency while thousands of clients poll for MCP servers, as SDKs do.
-    Tools(ToolsArguments),
+    Tools(McpPollingArguments),
     /// Publish many configs once, and measure the memory and disk usage of the node.
     Footprint(FootprintArguments),
     /// Fill a node with a million configs, and check that the cost per write, page and config stays constant.
@@ -77,7 +77,7 @@ enum Command {
     /// Measure the cost of token validation, and the effect of password guessing on read latency.
     Logins(logins_cli::LoginsArguments),
     /// Log in many applications simultaneously with one account, and measure the effect on other clients.
-    Fleet(logins_cli::FleetArguments),
+    Fleet(logins_cli::LoginStormArguments),
     /// Compare the cost of a write in a three-node cluster and on a single node, by node, thread and message.
     Cluster(cluster_cli::ClusterArguments),
     /// Compare the cost of a DNS query with a UDP echo, with few and with many services.
@@ -86,13 +86,15 @@ enum Command {
     #[command(hide = true)]
     Echo(dns_cli::EchoArguments),
     /// Run a minimal baseline server with precomputed responses and group commit, as a lower bound for costs.
-    Floor(FloorArguments),
+    Floor(BaselineServerArguments),
     /// Start the servers described in a JSON file, measure them alternately, and print ratios.
     Compare(CompareArguments),
+    /// Measure rnacos, r-nacos and Nacos, and rewrite the tables of the benchmarks page and the READMEs.
+    Report(Box<loadtest::report::ReportOptions>),
 }
 
 #[derive(Debug, Args)]
-struct Target {
+struct TargetArguments {
     /// HTTP address of a node, as `host:port`; several are used round-robin. If omitted, --server is started. The gRPC
     /// port is the HTTP port plus 1,000.
     #[arg(long)]
@@ -111,7 +113,7 @@ struct Target {
 #[derive(Debug, Args)]
 struct FanoutArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of listening clients, each with its own connection; one run per value.
     #[arg(long, value_delimiter = ',', default_values_t = [100, 1000])]
     clients: Vec<usize>,
@@ -123,7 +125,7 @@ struct FanoutArguments {
 #[derive(Debug, Args)]
 struct IdleArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of connections.
     #[arg(long, default_value_t = 1000)]
     clients: usize,
@@ -145,9 +147,9 @@ struct IdleArguments {
 }
 
 #[derive(Debug, Args)]
-struct ToolsArguments {
+struct McpPollingArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Number of MCP servers.
     #[arg(long, default_value_t = 10_000, value_parser = clap::builder::RangedU64ValueParser::<usize>::new().range(1..))]
     servers: usize,
@@ -166,9 +168,9 @@ struct ToolsArguments {
 }
 
 #[derive(Debug, Args)]
-struct ConfigArguments {
+struct RunArguments {
     #[command(flatten)]
-    target: Target,
+    target: TargetArguments,
     /// Workloads to run.
     #[arg(long, value_enum, default_values_t = [Workload::Write, Workload::Read])]
     work: Vec<Workload>,
@@ -196,12 +198,12 @@ struct ConfigArguments {
     /// Seed for contents and keys.
     #[arg(long, default_value_t = 1)]
     seed: u64,
-    /// Name of the disk sync counter in the servers' /metrics.
+    /// Name of the fsync counter in the servers' /metrics.
     #[arg(long, default_value = SYNC_METRIC)]
     sync_metric: String,
 }
 
-/// Metric with the number of syncs of rnacos' log writer.
+/// Metric with the number of fsyncs of rnacos' log writer.
 const SYNC_METRIC: &str = "rnacos_log_syncs_total";
 
 #[derive(Debug, Args)]
@@ -236,17 +238,17 @@ struct FootprintArguments {
 }
 
 #[derive(Debug, Args)]
-struct FloorArguments {
+struct BaselineServerArguments {
     /// Port on 127.0.0.1.
     #[arg(long)]
     port: u16,
-    /// Directory for the log.
+    /// Directory for the baseline server's write log.
     #[arg(long)]
     dir: PathBuf,
     /// Size of the content that every GET returns, in bytes.
     #[arg(long, default_value_t = 1024)]
     size: usize,
-    /// Skip the fdatasync.
+    /// Acknowledge writes without calling fdatasync.
     #[arg(long)]
     no_sync: bool,
     /// Store instances that are registered over gRPC, and push instance lists to subscribers.
@@ -284,25 +286,25 @@ fn main() -> anyhow::Result<()> {
     runtime.block_on(async {
         match arguments.command {
             Command::Run(config) => Box::pin(run_load(config)).await,
-            Command::Company(company) => Box::pin(naming_cli::run_workday(company)).await,
+            Command::Company(company) => Box::pin(naming_cli::run_simulation(company)).await,
             Command::Capacity(capacity) => Box::pin(capacity_cli::run(capacity)).await,
-            Command::Push(push) => Box::pin(naming_cli::run_push(push)).await,
-            Command::Storm(storm) => Box::pin(naming_cli::run_storm(storm)).await,
-            Command::Fill(fill) => Box::pin(naming_cli::run_fill(fill)).await,
+            Command::Push(push) => Box::pin(naming_cli::run_push_latency(push)).await,
+            Command::Storm(storm) => Box::pin(naming_cli::run_rolling_restart(storm)).await,
+            Command::Fill(fill) => Box::pin(naming_cli::run_bulk_registration(fill)).await,
             Command::Spread(spread) => Box::pin(naming_cli::run_propagation(spread)).await,
             Command::Fanout(fanout) => Box::pin(run_fanout(fanout)).await,
-            Command::Idle(idle) => Box::pin(run_idle(idle)).await,
-            Command::Tools(tools) => Box::pin(run_tools(tools)).await,
+            Command::Idle(idle) => Box::pin(run_idle_connections(idle)).await,
+            Command::Tools(tools) => Box::pin(run_mcp_polling(tools)).await,
             Command::Footprint(arguments) => Box::pin(run_footprint(arguments)).await,
-            Command::Growth(growth) => Box::pin(growth_cli::growth(growth)).await,
+            Command::Growth(growth) => Box::pin(growth_cli::run_growth(growth)).await,
             Command::Follow(follow) => Box::pin(follow_cli::run(follow)).await,
             Command::Moving(moving) => Box::pin(follow_cli::run_migration(moving)).await,
             Command::Instructions(count) => Box::pin(instructions_cli::run(count)).await,
             Command::Logins(logins) => Box::pin(logins_cli::run(logins)).await,
-            Command::Fleet(fleet) => Box::pin(logins_cli::run_fleet(fleet)).await,
+            Command::Fleet(fleet) => Box::pin(logins_cli::run_login_storm(fleet)).await,
             Command::Cluster(cluster) => Box::pin(cluster_cli::run(cluster)).await,
             Command::Dns(dns) => Box::pin(dns_cli::run(dns)).await,
-            Command::Echo(echo) => loadtest::dns::echo(echo.port).await,
+            Command::Echo(echo) => loadtest::dns::run_echo_server(echo.port).await,
             Command::Floor(floor) => {
                 let plan = baseline_server::BaselineServerOptions {
                     content_bytes: floor.size,
@@ -311,6 +313,7 @@ fn main() -> anyhow::Result<()> {
                 };
                 baseline_server::serve(floor.port, &floor.dir, plan).await
             }
+            Command::Report(options) => Box::pin(loadtest::report::run(&options)).await,
             Command::Compare(compare) => Box::pin(run_compare(compare)).await,
         }
     })
@@ -324,7 +327,7 @@ struct TargetNodes {
     _scratch: ScratchDir,
 }
 
-impl Target {
+impl TargetArguments {
     async fn start_or_connect(&self) -> anyhow::Result<TargetNodes> {
         let scratch = ScratchDir::new(None, "loadtest")?;
         let mut served = TargetNodes {
@@ -338,7 +341,11 @@ impl Target {
         }
         let port = ports::free_port_pairs(1)?[0];
         let address = format!("127.0.0.1:{port}");
-        let child = start_and_wait(&single_node(&self.server, port, &served._scratch)?, &address).await?;
+        let child = start_and_wait(
+            &single_node_program(&self.server, port, &served._scratch)?,
+            &address,
+        )
+        .await?;
         served.addresses.push(address);
         served.pids.push(child.pid());
         served._server = Some(child);
@@ -369,7 +376,7 @@ async fn run_fanout(arguments: FanoutArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
+async fn run_idle_connections(arguments: IdleArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let plan = IdlePlan {
         name: served.addresses.join(","),
@@ -400,7 +407,7 @@ async fn run_idle(arguments: IdleArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
+async fn run_mcp_polling(arguments: McpPollingArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let plan = McpPollingPlan {
         addresses: served.addresses.clone(),
@@ -425,14 +432,14 @@ async fn run_tools(arguments: ToolsArguments) -> anyhow::Result<()> {
     Ok(())
 }
 
-async fn run_load(arguments: ConfigArguments) -> anyhow::Result<()> {
+async fn run_load(arguments: RunArguments) -> anyhow::Result<()> {
     let served = arguments.target.start_or_connect().await?;
     let mut wrong = 0;
     for work in &arguments.work {
-        let plan = Plan {
+        let plan = LoadPlan {
             name: served.addresses.join(","),
             addresses: served.addresses.clone(),
-            work: *work,
+            workload: *work,
             connections: arguments.connections,
             duration: Duration::from_secs_f64(arguments.seconds),
             warm_up: Duration::from_secs_f64(arguments.warm_up),
@@ -467,7 +474,7 @@ async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Chil
             None => Ok(()),
             Some(status) => anyhow::bail!(
                 "the server exited ({}); output:\n{}",
-                describe(status),
+                describe_exit_status(status),
                 child.output()
             ),
         }
@@ -476,7 +483,7 @@ async fn start_and_wait(program: &Program, address: &str) -> anyhow::Result<Chil
     Ok(child)
 }
 
-/// Time after a start until memory is measured.
+/// Delay between server startup and the memory sample.
 const MEMORY_SAMPLE_DELAY: Duration = Duration::from_secs(5);
 
 /// Maximum time from SIGTERM until a server exits.
@@ -496,7 +503,7 @@ async fn run_footprint(arguments: FootprintArguments) -> anyhow::Result<()> {
     } else {
         found.format_report()
     })?;
-    let wrong = found.total_unreadable();
+    let wrong = found.unreadable_config_count();
     anyhow::ensure!(wrong == 0, "configs that could not be read back: {wrong}");
     Ok(())
 }
@@ -509,7 +516,7 @@ async fn footprint_of_spawned_server(
     let scratch = ScratchDir::new(None, "loadtest-footprint")?;
     let port = ports::free_port_pairs(1)?[0];
     let (address, dir) = (format!("127.0.0.1:{port}"), scratch.path().join("db"));
-    let program = single_node(&arguments.server, port, &scratch)?;
+    let program = single_node_program(&arguments.server, port, &scratch)?;
     let started = Instant::now();
     let mut child = start_and_wait(&program, &address).await?;
     let seconds = started.elapsed().as_secs_f64();
@@ -529,11 +536,11 @@ async fn footprint_of_spawned_server(
     Ok(found)
 }
 
-fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Plan {
-    Plan {
+fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> LoadPlan {
+    LoadPlan {
         name: address.to_owned(),
         addresses: vec![address.to_owned()],
-        work: Workload::Read,
+        workload: Workload::Read,
         connections: 1,
         duration: Duration::ZERO,
         warm_up: Duration::ZERO,
@@ -547,7 +554,7 @@ fn footprint_plan(arguments: &FootprintArguments, address: &str, pid: u32) -> Pl
     }
 }
 
-fn single_node(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
+fn single_node_program(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result<Program> {
     let path = std::fs::canonicalize(server).with_context(|| {
         format!(
             "{} (build the server, or specify --server or --address)",
@@ -579,7 +586,7 @@ fn single_node(server: &Path, port: u16, scratch: &ScratchDir) -> anyhow::Result
 
 async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
     let mut comparison = Comparison::load(&arguments.file)?;
-    comparison.retain_peers(&arguments.peer)?;
+    comparison.retain_servers(&arguments.peer)?;
     if !arguments.work.is_empty() {
         comparison.work = arguments.work;
     }
@@ -591,7 +598,7 @@ async fn run_compare(arguments: CompareArguments) -> anyhow::Result<()> {
     print_line(&if arguments.json {
         serde_json::to_string_pretty(&report)?
     } else {
-        report.table()
+        report.markdown_table()
     })?;
     let wrong: u64 = report.rows.iter().map(|row| row.errors).sum();
     anyhow::ensure!(
@@ -614,7 +621,7 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        for arguments in loadtest::manual::documented_commands("loadtest", &[]) {
+        for arguments in loadtest::doc_commands::documented_commands("loadtest", &[]) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());

@@ -1,7 +1,7 @@
 //! Instances and services for load tests, and the requests for them.
 //!
-//! Every instance has a number, from which its address is derived. A response can therefore be checked without stored
-//! data: the address determines the service to which an instance belongs.
+//! Every instance has a numeric ID, from which its address is derived. A response can therefore be checked
+//! without stored data: the address determines the service to which an instance belongs.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -10,14 +10,14 @@ use std::net::Ipv4Addr;
 use proto::nacos::naming::{Instance, InstanceRequest, ServiceInfo};
 use serde::{Deserialize, Serialize};
 
-use crate::http::{encode, write_form, write_request};
+use crate::http::{encode_form, write_form, write_request};
 
 pub mod fanout;
-pub mod fill;
+pub mod bulk_registration;
 pub mod heartbeats;
 pub mod propagation;
-pub mod storm;
-pub(crate) mod work;
+pub mod rolling_restart;
+pub(crate) mod workload;
 
 /// Path of register and deregister on every Nacos-compatible server.
 pub const INSTANCE_PATH: &str = "/nacos/v1/ns/instance";
@@ -30,7 +30,7 @@ pub const NAMESPACE: &str = "public";
 /// Port of every instance.
 pub const PORT: u16 = 8000;
 
-/// Upper limit of instance numbers: three bytes of an address in 10.0.0.0/8.
+/// Upper limit of instance IDs: three bytes of an address in 10.0.0.0/8.
 pub const INSTANCES_MAX: u32 = 1 << 24;
 
 /// `type` of a registration over gRPC.
@@ -39,15 +39,15 @@ pub const REGISTER: &str = "registerInstance";
 /// `type` of a deregistration over gRPC.
 pub const DEREGISTER: &str = "deregisterInstance";
 
-/// Address of an instance.
+/// Returns the IP address derived from an instance ID.
 #[must_use]
-pub fn ip(instance: u32) -> Ipv4Addr {
+pub fn instance_ip(instance: u32) -> Ipv4Addr {
     Ipv4Addr::from_bits((10 << 24) | (instance % INSTANCES_MAX))
 }
 
-/// Number of the instance with this address; `None` if it does not belong to a load test.
+/// ID of the instance with this address; `None` if it does not belong to a load test.
 #[must_use]
-pub fn instance_number(ip: &str) -> Option<u32> {
+pub fn instance_id_from_ip(ip: &str) -> Option<u32> {
     let bits = ip.parse::<Ipv4Addr>().ok()?.to_bits();
     (bits >> 24 == 10).then_some(bits % INSTANCES_MAX)
 }
@@ -75,14 +75,14 @@ pub struct InstanceList<'a> {
     /// The instances in the list.
     #[serde(borrow)]
     pub hosts: Vec<Host<'a>>,
-    /// Version stamp of the service.
+    /// Timestamp of the service's instance list.
     #[serde(default)]
     pub last_ref_time: i64,
 }
 
 impl<'a> InstanceList<'a> {
     /// Parses a response body.
-    pub fn read(body: &'a [u8]) -> Result<Self, serde_json::Error> {
+    pub fn parse(body: &'a [u8]) -> Result<Self, serde_json::Error> {
         serde_json::from_slice(body)
     }
 
@@ -101,13 +101,13 @@ impl<'a> InstanceList<'a> {
         }
     }
 
-    /// Numbers of the load test's instances in the list, in ascending order.
+    /// IDs of the load test's instances in the list, in ascending order.
     #[must_use]
-    pub fn instances(&self) -> Vec<u32> {
+    pub fn instance_ids(&self) -> Vec<u32> {
         let mut found: Vec<u32> = self
             .hosts
             .iter()
-            .filter_map(|host| instance_number(&host.ip))
+            .filter_map(|host| instance_id_from_ip(&host.ip))
             .collect();
         found.sort_unstable();
         found
@@ -119,7 +119,7 @@ impl<'a> InstanceList<'a> {
 pub struct Registration<'a> {
     /// Name of the service without the group.
     pub service: &'a str,
-    /// Number of the instance.
+    /// ID of the instance, from which its IP address is derived.
     pub instance: u32,
     /// Metadata as a JSON object; may be empty.
     pub metadata: &'a str,
@@ -127,7 +127,7 @@ pub struct Registration<'a> {
 
 impl Registration<'_> {
     fn encode_parameters(&self, with_metadata: bool) -> String {
-        let (ip, port) = (ip(self.instance).to_string(), PORT.to_string());
+        let (ip, port) = (instance_ip(self.instance).to_string(), PORT.to_string());
         let mut pairs = vec![
             ("serviceName", self.service),
             ("groupName", GROUP),
@@ -137,10 +137,10 @@ impl Registration<'_> {
         if with_metadata && !self.metadata.is_empty() {
             pairs.push(("metadata", self.metadata));
         }
-        encode(&pairs)
+        encode_form(&pairs)
     }
 
-    /// Replaces the contents of `out` by a registration.
+    /// Replaces the contents of `out` with an HTTP registration request.
     pub fn register(&self, out: &mut Vec<u8>, authority: &str) {
         write_form(
             out,
@@ -151,7 +151,7 @@ impl Registration<'_> {
         );
     }
 
-    /// Replaces the contents of `out` by a deregistration.
+    /// Replaces the contents of `out` with an HTTP deregistration request.
     pub fn deregister(&self, out: &mut Vec<u8>, authority: &str) {
         write_request(
             out,
@@ -167,16 +167,20 @@ impl Registration<'_> {
         write_request(out, "PUT", authority, &target);
     }
 
-    /// Creates a request over gRPC. `kind` is [`REGISTER`] or [`DEREGISTER`].
+    /// Creates a gRPC request. `kind` is [`REGISTER`] or [`DEREGISTER`].
     #[must_use]
-    pub fn message<'m>(&'m self, kind: &'static str, metadata: &[(&'m str, &'m str)]) -> InstanceRequest<'m> {
+    pub fn grpc_request<'m>(
+        &'m self,
+        kind: &'static str,
+        metadata: &[(&'m str, &'m str)],
+    ) -> InstanceRequest<'m> {
         InstanceRequest {
             namespace: NAMESPACE.into(),
             service_name: self.service.into(),
             group_name: GROUP.into(),
             kind: kind.into(),
             instance: Instance {
-                ip: ip(self.instance).to_string().into(),
+                ip: instance_ip(self.instance).to_string().into(),
                 port: PORT.into(),
                 metadata: metadata
                     .iter()
@@ -191,7 +195,7 @@ impl Registration<'_> {
 
 /// Writes a request for all instances of a service, including unhealthy ones.
 pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
-    let query = encode(&[
+    let query = encode_form(&[
         ("serviceName", service),
         ("groupName", GROUP),
         // `healthyOnly` is set explicitly, since the default in r-nacos is true.
@@ -202,17 +206,17 @@ pub fn list_request(out: &mut Vec<u8>, authority: &str, service: &str) {
 
 /// Returns the code in a heartbeat response: 10200, or 20404 if the server does not know the instance.
 #[must_use]
-pub fn heartbeat_code(body: &[u8]) -> Option<u64> {
-    let answer: serde_json::Value = serde_json::from_slice(body).ok()?;
-    answer.get("code")?.as_u64()
+pub fn heartbeat_response_code(body: &[u8]) -> Option<u64> {
+    let response: serde_json::Value = serde_json::from_slice(body).ok()?;
+    response.get("code")?.as_u64()
 }
 
-/// Creates an HTTP list with these instances in the format of the servers.
+/// Builds the JSON body of an HTTP instance list response, in Nacos' format.
 #[must_use]
-pub fn list_json(service: &str, instances: impl Iterator<Item = u32>) -> String {
+pub fn instance_list_json(service: &str, instances: impl Iterator<Item = u32>) -> String {
     let hosts: Vec<String> = instances
         .map(|instance| {
-            let ip = ip(instance);
+            let ip = instance_ip(instance);
             format!(
                 "{{\"instanceId\":\"{ip}#{PORT}#DEFAULT#{GROUP}@@{service}\",\"ip\":\"{ip}\",\"port\":{PORT},\
                  \"weight\":1.0,\"healthy\":true,\"enabled\":true,\"ephemeral\":true,\"clusterName\":\"DEFAULT\",\
@@ -236,20 +240,20 @@ mod tests {
     #[test]
     fn instance_address_round_trips() {
         for instance in [0, 1, 255, 256, 70_000, INSTANCES_MAX - 1] {
-            assert_eq!(instance_number(&ip(instance).to_string()), Some(instance));
+            assert_eq!(instance_id_from_ip(&instance_ip(instance).to_string()), Some(instance));
         }
-        assert_eq!(instance_number("192.168.0.1"), None);
-        assert_eq!(instance_number("here"), None);
+        assert_eq!(instance_id_from_ip("192.168.0.1"), None);
+        assert_eq!(instance_id_from_ip("here"), None);
     }
 
     #[test]
     fn list_parsing_ignores_unknown_fields() {
-        let text = list_json("s", [3, 1, 2].into_iter());
-        let listed = InstanceList::read(text.as_bytes()).expect("a list");
-        assert_eq!(listed.instances(), [1, 2, 3]);
+        let text = instance_list_json("s", [3, 1, 2].into_iter());
+        let listed = InstanceList::parse(text.as_bytes()).expect("a list");
+        assert_eq!(listed.instance_ids(), [1, 2, 3]);
         assert_eq!(listed.last_ref_time, 1_763_802_000_123);
         assert!(listed.hosts.iter().all(|host| host.healthy && host.port == PORT));
-        assert!(InstanceList::read(b"{}").is_err());
+        assert!(InstanceList::parse(b"{}").is_err());
     }
 
     #[test]
@@ -266,7 +270,7 @@ mod tests {
             "PUT /nacos/v1/ns/instance/beat?serviceName=s&groupName=loadtest&ip=10.0.0.1&port=8000 HTTP/1.1\r\n\
              Host: h:1\r\n\r\n"
         );
-        assert_eq!(heartbeat_code(b"{\"code\":10200}"), Some(10200));
-        assert_eq!(heartbeat_code(b"ok"), None);
+        assert_eq!(heartbeat_response_code(b"{\"code\":10200}"), Some(10200));
+        assert_eq!(heartbeat_response_code(b"ok"), None);
     }
 }

@@ -8,7 +8,7 @@ use anyhow::Context as _;
 use serde::Deserialize;
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::http::{Connection, encode, write_form, write_request};
+use crate::http::{Connection, encode_form, write_form, write_request};
 use crate::ports::{self, GRPC_OFFSET};
 use crate::process::{Child, Program};
 use crate::run::{CONFIGS_PATH, VerificationLevel};
@@ -29,15 +29,15 @@ const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
 /// A server in a comparison: a single node or a cluster.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Peer {
+pub struct ServerSpec {
     /// Name in the report.
     pub name: String,
     /// The server's processes, which are started one after the other.
-    pub nodes: Vec<Node>,
+    pub nodes: Vec<ProcessSpec>,
     /// How thoroughly the server's responses are checked. `length` is for the minimal baseline server.
-    #[serde(default = "default_check")]
+    #[serde(default = "default_verification_level")]
     pub check: VerificationLevel,
-    /// Name of the metric with the number of syncs, if it has one.
+    /// Name of the server's disk sync counter, if it exports one.
     #[serde(default)]
     pub sync_metric: String,
 }
@@ -49,7 +49,7 @@ pub struct Peer {
 /// server.
 #[derive(Debug, Clone, Deserialize)]
 #[serde(deny_unknown_fields)]
-pub struct Node {
+pub struct ProcessSpec {
     /// Program and arguments.
     pub command: Vec<String>,
     /// The complete environment, except for PATH, HOME and TMPDIR.
@@ -57,7 +57,7 @@ pub struct Node {
     pub environment: BTreeMap<String, String>,
 }
 
-fn default_check() -> VerificationLevel {
+fn default_verification_level() -> VerificationLevel {
     VerificationLevel::Content
 }
 
@@ -65,14 +65,14 @@ fn default_check() -> VerificationLevel {
 #[derive(Debug)]
 pub struct RunningServer {
     /// Description of the server.
-    pub peer: Peer,
+    pub peer: ServerSpec,
     /// HTTP `host:port` of each node.
     pub addresses: Vec<String>,
     programs: Vec<Program>,
     children: Vec<Child>,
 }
 
-/// The server acknowledged a config and did not return it.
+/// Error for a config that the server acknowledged but did not return when read.
 #[derive(Debug)]
 struct ReadBackFailed(String);
 
@@ -87,7 +87,7 @@ impl std::error::Error for ReadBackFailed {}
 impl RunningServer {
     /// Starts the nodes one after the other, each after the previous one returns acknowledged data. If a node does
     /// not, all nodes are started again, up to a limited number of attempts.
-    pub async fn start(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
+    pub async fn start(peer: &ServerSpec, directory: &Path) -> anyhow::Result<Self> {
         let mut starts = 0;
         loop {
             starts += 1;
@@ -98,7 +98,7 @@ impl RunningServer {
         }
     }
 
-    async fn start_once(peer: &Peer, directory: &Path) -> anyhow::Result<Self> {
+    async fn start_once(peer: &ServerSpec, directory: &Path) -> anyhow::Result<Self> {
         let ports = ports::free_port_pairs(peer.nodes.len() * 2)?;
         let http: Vec<u16> = ports.iter().copied().step_by(2).collect();
         let mut running = Self {
@@ -146,6 +146,18 @@ impl RunningServer {
         self.children.iter().map(Child::pid).collect()
     }
 
+    /// Working directory of the node at this index.
+    pub(crate) fn directory(&self, index: usize) -> &Path {
+        &self.programs[index].directory
+    }
+
+    /// Sends a signal to all nodes.
+    pub(crate) fn signal(&mut self, signal: rustix::process::Signal) -> std::io::Result<()> {
+        self.children
+            .iter_mut()
+            .try_for_each(|child| child.signal(signal))
+    }
+
     /// Kills the node at this index.
     pub fn kill(&mut self, place: usize) -> anyhow::Result<()> {
         self.children[place].kill()?;
@@ -163,7 +175,7 @@ impl RunningServer {
     pub fn check_alive(&mut self) -> anyhow::Result<()> {
         for (number, child) in self.children.iter_mut().enumerate() {
             if let Some(status) = child.exit_status()? {
-                let how = crate::process::describe(status);
+                let how = crate::process::describe_exit_status(status);
                 anyhow::bail!(
                     "{}: node {} exited ({how}); output:\n{}",
                     self.peer.name,
@@ -226,27 +238,27 @@ pub async fn wait_until_serving(
 async fn probe_readiness(address: &str, check: VerificationLevel) -> anyhow::Result<()> {
     let mut connection = Connection::open(address.parse()?).await?;
     let mut request = Vec::new();
-    let form = encode(&[
+    let form = encode_form(&[
         ("dataId", "loadtest.probe"),
         ("group", "loadtest"),
         ("content", "here"),
     ]);
     write_form(&mut request, "POST", address, CONFIGS_PATH, form.as_bytes());
-    let answer = connection.exchange(&request).await?;
+    let response = connection.exchange(&request).await?;
     anyhow::ensure!(
-        answer.status == 200 && answer.body == b"true",
+        response.status == 200 && response.body == b"true",
         "publish: {} {}",
-        answer.status,
-        answer.text()
+        response.status,
+        response.text()
     );
-    let query = encode(&[("dataId", "loadtest.probe"), ("group", "loadtest")]);
+    let query = encode_form(&[("dataId", "loadtest.probe"), ("group", "loadtest")]);
     write_request(&mut request, "GET", address, &format!("{CONFIGS_PATH}?{query}"));
-    let answer = connection.exchange(&request).await?;
-    let right = check == VerificationLevel::Length || answer.body == b"here";
-    if answer.status == 200 && right {
+    let response = connection.exchange(&request).await?;
+    let right = check == VerificationLevel::Length || response.body == b"here";
+    if response.status == 200 && right {
         return Ok(());
     }
-    Err(ReadBackFailed(format!("{} {}", answer.status, answer.text())).into())
+    Err(ReadBackFailed(format!("{} {}", response.status, response.text())).into())
 }
 
 #[cfg(test)]

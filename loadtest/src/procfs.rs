@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-/// Totals since the start of the process. Memory is the current value.
+/// A process's cumulative CPU time and disk writes, and its current memory usage.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Serialize)]
 pub struct Usage {
     /// User and system CPU time of all threads, including exited ones, with a resolution of one clock tick (10 ms).
@@ -21,7 +21,7 @@ pub struct Usage {
 }
 
 impl Usage {
-    /// Returns the difference from an earlier measurement. Memory keeps its current value.
+    /// Returns the difference from an earlier measurement. Memory values are not subtracted.
     #[must_use]
     pub fn since(self, before: Self) -> Self {
         Self {
@@ -60,7 +60,7 @@ fn process_usage(pid: u32) -> io::Result<Usage> {
 
 /// Anonymous resident memory of several processes. It excludes file-backed pages, which the kernel maps and evicts at
 /// any time.
-pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
+pub fn anonymous_rss_bytes(pids: &[u32]) -> io::Result<u64> {
     let of = |pid: &u32| {
         let status = fs::read_to_string(format!("/proc/{pid}/status"))?;
         Ok(parse_named_number(&status, "RssAnon:").ok_or_else(|| unreadable_file_error("status"))? * 1024)
@@ -68,8 +68,8 @@ pub fn anonymous_bytes(pids: &[u32]) -> io::Result<u64> {
     pids.iter().map(of).sum()
 }
 
-/// CPU time of the existing threads of a process by name. Threads whose names differ only by a final number are added
-/// up.
+/// CPU time of the existing threads of a process by name. Threads whose names differ only by a numeric suffix
+/// are added up.
 pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     let mut found = BTreeMap::<String, Duration>::new();
     for task in fs::read_dir(format!("/proc/{pid}/task"))? {
@@ -93,10 +93,25 @@ pub fn cpu_by_thread_name(pid: u32) -> io::Result<BTreeMap<String, Duration>> {
     Ok(found)
 }
 
+/// Waits until the processes use almost no CPU time, or until `limit` has passed.
+pub(crate) async fn wait_until_idle(pids: &[u32], limit: Duration) -> io::Result<()> {
+    const INTERVAL: Duration = Duration::from_millis(300);
+    const IDLE_CPU_MAX: Duration = Duration::from_millis(10);
+    let started = tokio::time::Instant::now();
+    while started.elapsed() < limit {
+        let before = usage(pids)?;
+        tokio::time::sleep(INTERVAL).await;
+        if usage(pids)?.since(before).cpu <= IDLE_CPU_MAX {
+            break;
+        }
+    }
+    Ok(())
+}
+
 fn unreadable_file_error(file: &str) -> io::Error {
     io::Error::new(
         io::ErrorKind::InvalidData,
-        format!("/proc/<pid>/{file} has no such field"),
+        format!("a required field is missing from /proc/<pid>/{file}"),
     )
 }
 

@@ -43,8 +43,9 @@ pub mod wire {
 
 pub use message::{Message, Response, Text, TextMap};
 pub use payload::{
-    HEADERS_MAX, Payload, PayloadError, ReadError, frame, frame_head_and_tail, frame_parts_with_shared_json,
-    frame_with_rendered_field, frame_with_type_name, payload, read, request_frame, request_payload,
+    HEADERS_MAX, Payload, PayloadError, ReadError, encode_payload, frame, frame_head_and_tail,
+    frame_parts_with_shared_json, frame_with_rendered_field, frame_with_type_name, read, request_frame,
+    request_payload,
 };
 pub use value::{Json, LIST_ITEMS_MAX, MAP_ENTRIES_MAX};
 
@@ -72,7 +73,7 @@ pub mod code {
     pub const PERMISSION_DENIED: i32 = 403;
     /// Any other error, including a failed compare-and-set.
     pub const FAILED: i32 = 500;
-    /// The body does not match its type, or this client may not send it.
+    /// The body does not match the declared request type, or this client may not send it.
     pub const BAD_REQUEST: i32 = 502;
     /// Too many requests.
     pub const OVER_THRESHOLD: i32 = 503;

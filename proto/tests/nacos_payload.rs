@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use prost::Message as _;
-use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, frame};
+use proto::grpc::{FrameDecoder, FrameError, MESSAGE_BYTES_MAX, PREFIX_BYTES, encode_frame};
 use proto::nacos::{self, HEADERS_MAX, Payload, PayloadError, Response, config, naming, remote, wire};
 
-/// Golden bytes, derived from the field numbers alone.
+/// The expected encoding of a health check, derived from the protobuf field numbers alone.
 const HEALTH_CHECK: &[u8] = b"\x12\x25\
     \x1a\x12HealthCheckRequest\
     \x3a\x06\x0a\x01a\x12\x01b\
@@ -29,7 +29,7 @@ fn golden_bytes_are_read() {
 
 #[test]
 fn golden_bytes_are_written() {
-    let answer = remote::HealthCheckResponse {
+    let response = remote::HealthCheckResponse {
         request_id: Some("1".into()),
         ..Response::ok()
     };
@@ -40,9 +40,9 @@ fn golden_bytes_are_written() {
         json,
     ]
     .concat();
-    assert_eq!(nacos::payload(&answer), golden);
+    assert_eq!(nacos::encode_payload(&response), golden);
     let framed = [b"\0\0\0\0\x5a".as_slice(), &golden].concat();
-    assert_eq!(nacos::frame(&answer), framed);
+    assert_eq!(nacos::frame(&response), framed);
 }
 
 #[test]
@@ -67,20 +67,23 @@ fn encoding_is_compatible_with_generated_code() {
     assert_eq!(again, request);
 }
 
-/// Encoding uses one allocation. The lengths before a body take one to four bytes, and every size must be encoded
-/// correctly.
+/// Encoding uses one allocation. The length prefixes of a body take one to four bytes, and every size must be
+/// encoded correctly.
 #[test]
 fn every_body_length_round_trips() {
     for length in [
         0, 1, 20, 100, 127, 128, 129, 200, 16_000, 16_383, 16_384, 16_500, 2_097_152, 3_000_000,
     ] {
         let content = "c".repeat(length);
-        let answer = config::ConfigQueryResponse {
+        let response = config::ConfigQueryResponse {
             content: Some(content.as_str().into()),
             ..Default::default()
         };
-        let framed = nacos::frame(&answer);
-        assert_eq!(framed.len() - PREFIX_BYTES, nacos::payload(&answer).len());
+        let framed = nacos::frame(&response);
+        assert_eq!(
+            framed.len() - PREFIX_BYTES,
+            nacos::encode_payload(&response).len()
+        );
         let mut decoder = FrameDecoder::default();
         decoder.push(framed);
         let frame = decoder.next_frame().expect("a frame").expect("whole");
@@ -151,11 +154,11 @@ fn last_duplicate_header_wins() {
 fn invalid_payloads_are_rejected() {
     assert!(matches!(
         decode(b"\x12\x05\x1a"),
-        Err(PayloadError::BrokenOff { length: 5, left: 1 })
+        Err(PayloadError::Truncated { length: 5, left: 1 })
     ));
     assert!(matches!(
         decode(b"\x12\x04\x1a\x02\xff\xff"),
-        Err(PayloadError::NotText)
+        Err(PayloadError::InvalidUtf8)
     ));
     assert!(matches!(
         decode(b"\x12\xff\xff\xff\xff\xff\xff\xff\xff\xff\xff"),
@@ -163,7 +166,7 @@ fn invalid_payloads_are_rejected() {
     ));
     assert!(matches!(
         decode(b"GET / HTTP/1.1\r\n"),
-        Err(PayloadError::Protobuf(_) | PayloadError::BrokenOff { .. })
+        Err(PayloadError::Protobuf(_) | PayloadError::Truncated { .. })
     ));
     let headers = b"\x3a\x00".repeat(HEADERS_MAX + 1);
     let mut bytes = vec![0x12, 0x82, 0x04];
@@ -174,7 +177,7 @@ fn invalid_payloads_are_rejected() {
 #[test]
 fn frames_decode_at_any_chunk_boundary() {
     let messages: [&[u8]; 4] = [b"", b"one", &[7; 300], b"x"];
-    let stream: Vec<u8> = messages.iter().flat_map(|message| frame(message)).collect();
+    let stream: Vec<u8> = messages.iter().flat_map(|message| encode_frame(message)).collect();
     for size in 1..=stream.len() {
         let mut decoder = FrameDecoder::default();
         let mut cut = Vec::new();
@@ -204,7 +207,7 @@ fn chunks_can_accumulate_before_decoding() {
 
 #[test]
 fn single_chunk_frame_is_not_copied() {
-    let whole = frame(&[7; 300]);
+    let whole = encode_frame(&[7; 300]);
     let mut decoder = FrameDecoder::default();
     decoder.push(whole.clone());
     let cut = decoder.next_frame().expect("a frame").expect("whole").message;
@@ -221,7 +224,7 @@ fn error_is_sticky_and_stops_buffering() {
     let mut decoder = FrameDecoder::default();
     decoder.push(Bytes::from_static(b"GET / HTTP/1.1"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
-    decoder.push(frame(b"good"));
+    decoder.push(encode_frame(b"good"));
     assert_eq!(decoder.next_frame(), Err(FrameError::Flag(b'G')));
     assert!(!decoder.is_between_messages());
 }

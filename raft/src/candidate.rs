@@ -1,35 +1,36 @@
-//! Elections with pre-vote (paper §5.2, thesis §9.6).
+//! Elections with pre-vote (Raft paper §5.2, thesis §9.6).
 
 use std::collections::BTreeMap;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::message::{Body, VoteReply, VoteRequest};
 use crate::quorum::VoteTally;
-use crate::role::Timer;
+use crate::role::ElectionTimer;
 use crate::types::{NodeId, Term, Token};
 
 /// State of a candidate.
 #[derive(Debug)]
 pub(crate) struct Candidate {
     /// True during the pre-vote phase, in which the term is not incremented yet.
-    pub(crate) is_pre: bool,
+    pub(crate) is_pre_vote: bool,
     /// The term for which votes are requested.
-    asked: Term,
+    requested_term: Term,
     /// Votes received so far. Includes the node's own vote once that is durable.
     votes: BTreeMap<NodeId, bool>,
-    /// The write that makes the node's own vote durable. The vote counts only after this write (R1).
+    /// Sequence number of the disk write that persists the node's own vote. The vote counts only after this write (see
+    /// `Bug::R1`).
     own_vote: Option<Token>,
-    timer: Timer,
+    timer: ElectionTimer,
 }
 
 impl Candidate {
     /// Starts a pre-vote, which checks whether this node would win without incrementing the term. A partitioned node
     /// cannot win, so its term stays low and it does not disrupt the leader when it rejoins.
     pub(crate) fn start_pre_vote(core: &mut Core) -> Candidate {
-        let asked = core.term.next();
+        let requested_term = core.term.next();
         let request = VoteRequest {
-            term: asked,
+            term: requested_term,
             last: core.log.last(),
             transfer: false,
         };
@@ -37,11 +38,11 @@ impl Candidate {
             core.send(id, Body::PreVote(request));
         }
         Candidate {
-            is_pre: true,
-            asked,
+            is_pre_vote: true,
+            requested_term,
             votes: BTreeMap::from([(core.id(), true)]),
             own_vote: None,
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         }
     }
 
@@ -64,11 +65,11 @@ impl Candidate {
             }
         }
         let mut candidate = Candidate {
-            is_pre: false,
-            asked: core.term,
+            is_pre_vote: false,
+            requested_term: core.term,
             votes: BTreeMap::new(),
             own_vote: Some(core.writes.next_token()),
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         };
         if is_early {
             candidate.own_vote = None;
@@ -84,7 +85,7 @@ impl Candidate {
         self.own_vote.is_none() && self.timer.tick()
     }
 
-    /// Handles completed writes, which may include the node's own vote.
+    /// Handles completed disk writes, which may include the node's own vote.
     pub(crate) fn on_persisted(&mut self, core: &Core) {
         if self.own_vote.is_some_and(|token| core.writes.is_durable(token)) {
             self.own_vote = None;
@@ -94,7 +95,7 @@ impl Candidate {
 
     /// Handles a vote reply. Only each voter's first reply to the current request counts.
     pub(crate) fn on_reply(&mut self, from: NodeId, reply: VoteReply, is_pre: bool) {
-        if self.is_pre == is_pre && reply.term == self.asked {
+        if self.is_pre_vote == is_pre && reply.term == self.requested_term {
             self.votes.entry(from).or_insert(reply.granted);
         }
     }

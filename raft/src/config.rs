@@ -1,8 +1,8 @@
-//! Settings: times in ticks, limits in bytes and counts.
+//! Raft settings: timeouts in ticks, and size and count limits.
 
 use crate::error::ConfigError;
 
-/// Settings of the Raft core. The driver determines the length of a tick.
+/// Settings of the Raft core. The caller determines the length of a tick.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Config {
     /// Ticks between two heartbeats of a leader. Default 5 (with ticks of 20 ms: 100 ms).
@@ -28,7 +28,7 @@ pub struct Config {
     /// Maximum size of applied and durable entries kept in memory for followers. A node without followers keeps none.
     /// Default 16 MiB.
     pub cache_bytes_max: usize,
-    /// Size of the log kept before the applied index for slow members. Default 64 MiB.
+    /// Size of the already applied log that is retained for slow followers. Default 64 MiB.
     pub retained_bytes_max: usize,
     /// Maximum size of a snapshot chunk. Default 1 MiB.
     pub chunk_bytes_max: usize,

@@ -5,7 +5,7 @@
 //! detects the conflict cannot know which node is wrong. It keeps its own entries, acknowledges nothing from that
 //! leader, and reports the conflict in [`crate::Status::conflict`].
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::message::{Append, SnapshotMeta};
 use crate::types::{EntryId, Index, NodeId, Term};
@@ -52,7 +52,8 @@ impl Core {
         if self.is_bug_injected(Bug::R54) {
             return true;
         }
-        // The first conflict with a leader is kept. Later appends would only report other indices.
+        // Keep only the first conflict with each leader; later appends would report the same conflict at
+        // other indices.
         if self.conflict.is_none_or(|known| known.leader != from) {
             self.conflict = Some(Conflict {
                 index,
@@ -72,7 +73,7 @@ impl Core {
     /// Checks whether an entry committed by the leader conflicts with this log. Returns the index, the local term and
     /// the leader's term.
     fn find_term_conflict(&self, theirs: EntryId) -> Option<(Index, Term, Term)> {
-        let base = self.log.base().id;
+        let base = self.log.compaction_point().id;
         if theirs.index < base.index {
             // Terms never decrease along a log, so the leader's log cannot contain this node's last compacted entry
             // either.
@@ -89,7 +90,7 @@ impl Core {
             .iter()
             .find(|entry| !self.log.contains_entry(entry.id))?;
         let before = first.index().prev();
-        if before > self.committed || before < self.log.base().id.index {
+        if before > self.committed || before < self.log.compaction_point().id.index {
             return None;
         }
         let (own, term) = (self.log.checksum(before)?, self.log.term(before)?);

@@ -1,4 +1,5 @@
-//! State common to all roles: the log, term and vote, cursors, and the effects being collected.
+//! State common to all roles: the log, term and vote, commit and applied indices, and the effects being
+//! collected.
 
 use std::collections::BTreeMap;
 
@@ -6,10 +7,10 @@ use bytes::Bytes;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::Rng;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::config::Config;
 use crate::conflict::Conflict;
-use crate::effects::{Effects, Load, LoadTarget, Persist, ReadOutcome};
+use crate::effects::{Effects, LoadRequest, LoadTarget, Persist, ReadOutcome};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
 use crate::inflight::EntrySizeQueue;
@@ -18,13 +19,13 @@ use crate::log::Log;
 use crate::membership::{Configuration, Memberships};
 use crate::message::{Body, Message, Proposal, ProposalOutcome, Sender, SnapshotMeta};
 use crate::read::ForwardedReads;
-use crate::recovered::Identity;
+use crate::recovered_state::Identity;
 use crate::replication::entries_match_log;
 use crate::types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,
     ProposalId, ReadId, Term, Token,
 };
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// Largest accepted term and index. Correct nodes never reach it. Larger values in a message are rejected, because
 /// incrementing them could overflow.
@@ -36,7 +37,7 @@ pub(crate) struct Core {
     pub(crate) config: Config,
     pub(crate) identity: Identity,
     pub(crate) rng: ChaCha8Rng,
-    /// Ticks since startup. The core has no other clock.
+    /// Ticks since startup. The Raft core has no other clock.
     pub(crate) now: u64,
 
     /// Highest term seen.
@@ -44,7 +45,7 @@ pub(crate) struct Core {
     /// The candidate for which this node voted in `term`.
     pub(crate) vote: Option<NodeId>,
     pub(crate) log: Log,
-    pub(crate) writes: Writes,
+    pub(crate) writes: WriteTracker,
     pub(crate) memberships: Memberships,
 
     /// Commit index. committed <= last; it may be ahead of what is durable on this node.
@@ -63,8 +64,8 @@ pub(crate) struct Core {
     /// Set while this node is suspect, that is, may have lost entries that it had acknowledged. Contains the boot
     /// number (restart counter) at which this was detected.
     pub(crate) suspicion: Option<Boot>,
-    /// The write that clears the suspect state (possible data loss).
-    pub(crate) clearing: Option<Token>,
+    /// Sequence number of the disk write that clears the data loss flag.
+    pub(crate) clear_suspicion_write: Option<Token>,
     /// Term and index of the last append that this node acknowledged.
     pub(crate) acknowledged: (Term, Index),
     /// Set if committed entries of this node are missing from the leader's log.
@@ -75,58 +76,58 @@ pub(crate) struct Core {
     /// The newest complete snapshot file of this node.
     pub(crate) snapshot: Option<SnapshotMeta>,
     /// Set while the driver is creating a snapshot.
-    pub(crate) making: Option<PendingSnapshot>,
+    pub(crate) pending_snapshot: Option<PendingSnapshot>,
     /// The snapshot being received or installed.
-    pub(crate) receiving: Option<crate::receive::IncomingSnapshot>,
-    /// A compaction that waits for the checksum of its last entry, which is being read from disk.
-    pub(crate) cutting: Option<(LoadId, EntryId)>,
+    pub(crate) receiving: Option<crate::snapshot_receive::IncomingSnapshot>,
+    /// A pending log compaction, waiting for the checksum of the last compacted entry to be read from disk.
+    pub(crate) pending_compaction: Option<(LoadId, EntryId)>,
 
     /// The latest known boot number (restart counter) of each member; replies sent before a member's latest restart are
     /// ignored. The counter is reset with each incarnation.
     pub(crate) boots: BTreeMap<NodeId, (Incarnation, Boot)>,
-    /// Target index of a compaction that the driver allowed but that is deferred, because members still need some of
-    /// the entries.
-    pub(crate) put_off: Option<Index>,
+    /// Target index of a log compaction that was requested but that is deferred, because members still need some of the
+    /// entries.
+    pub(crate) deferred_compaction: Option<Index>,
     /// Maximum size of the log retained for lagging members.
     pub(crate) keep_bytes_max: u64,
-    /// Index up to which every member has the log, as last reported by the leader.
-    pub(crate) everywhere: Index,
+    /// Highest index replicated to all members, as last reported by the leader.
+    pub(crate) min_match_index: Index,
     /// Purpose of each pending read from disk.
-    pub(crate) loads: BTreeMap<LoadId, LoadPurpose>,
+    pub(crate) loads: BTreeMap<LoadId, DiskReadPurpose>,
     pub(crate) next_load: LoadId,
-    /// Proposals collected in this step batch, to be forwarded to the leader together.
+    /// Proposals collected since the last `take_effects` call, to be forwarded to the leader together.
     pub(crate) forwards: Vec<Proposal>,
     /// Local reads that are waiting for a read index from the leader.
-    pub(crate) asked: ForwardedReads,
+    pub(crate) forwarded_reads: ForwardedReads,
 
-    /// Effects of the current step batch.
+    /// Pending output (messages, writes, entries to apply) for the next `take_effects` call.
     pub(crate) out: Effects,
-    /// The write being assembled in the current step batch.
-    pub(crate) draft: Persist,
-    /// Whether any input was processed since the effects were last taken.
+    /// The next disk write, which accumulates changes until `take_effects` is called.
+    pub(crate) next_write: Persist,
+    /// Whether any input was processed since the last `take_effects` call.
     pub(crate) is_dirty: bool,
 }
 
 /// A snapshot that the driver is creating.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct PendingSnapshot {
-    /// Tick of the last request.
-    pub(crate) asked: u64,
+    /// Tick at which the snapshot was last requested.
+    pub(crate) requested_at: u64,
     /// The applied index at the time of the request. The snapshot will end at this index or later.
     pub(crate) from: Index,
 }
 
 /// Purpose of a read from disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum LoadPurpose {
+pub(crate) enum DiskReadPurpose {
     /// Entries to apply.
     Apply,
-    /// Entries for this peer.
+    /// Log entries to replicate to this peer.
     Peer(NodeId),
     /// A snapshot chunk for this peer.
     Chunk(NodeId),
     /// The last entry to be removed by a compaction, for its checksum.
-    Cut,
+    Compaction,
 }
 
 impl Core {
@@ -152,8 +153,8 @@ impl Core {
         self.memberships.current()
     }
 
-    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the same ID
-    /// (R30).
+    /// Returns whether this incarnation is a voter. A node that has lost its data is not the voter with the
+    /// same ID (see `Bug::R30`).
     pub(crate) fn is_voter(&self) -> bool {
         let configuration = self.configuration();
         configuration.is_voter(self.id())
@@ -162,7 +163,7 @@ impl Core {
 
     /// Returns whether the current membership removes this node as a voter and is not known to be committed. This node
     /// may then have the only log that can win an election, so it must lead once more to replicate that log to the
-    /// others (thesis §4.2.2). Its own vote does not count.
+    /// others (Raft thesis §4.2.2). Its own vote does not count.
     fn is_removal_uncommitted(&self) -> bool {
         let index = self.memberships.index();
         let before = self
@@ -193,7 +194,7 @@ impl Core {
             && self.term.0 < TERM_AND_INDEX_MAX
     }
 
-    /// Picks a new randomized election timeout (paper §5.2, thesis §3.4).
+    /// Picks a new randomized election timeout (Raft paper §5.2, thesis §3.4).
     pub(crate) fn random_election_timeout(&mut self) -> u32 {
         let ticks = self.config.election_ticks;
         ticks + self.rng.next_u32() % ticks
@@ -216,7 +217,7 @@ impl Core {
         }
     }
 
-    /// Sends a message that does not depend on any write.
+    /// Sends a message without waiting for any disk write.
     pub(crate) fn send(&mut self, to: NodeId, body: Body) {
         let message = self.build_message(body);
         self.out.send.push((to, message));
@@ -225,7 +226,7 @@ impl Core {
     /// Sends a message once the current write and all earlier ones are durable.
     pub(crate) fn send_after_persist(&mut self, to: NodeId, body: Body) {
         let message = self.build_message(body);
-        self.draft.then_send.push((to, message));
+        self.next_write.then_send.push((to, message));
     }
 
     /// Sends a reply in the current term. Receivers rely on that term, so the reply is sent only once term and vote are
@@ -246,11 +247,11 @@ impl Core {
         self.out.reads.push(ReadOutcome { id, result });
     }
 
-    pub(crate) fn request_disk_read(&mut self, purpose: LoadPurpose, what: LoadTarget) -> LoadId {
+    pub(crate) fn request_disk_read(&mut self, purpose: DiskReadPurpose, target: LoadTarget) -> LoadId {
         let id = self.next_load;
         self.next_load = LoadId(id.0 + 1);
         self.loads.insert(id, purpose);
-        self.out.load.push(Load { id, what });
+        self.out.load.push(LoadRequest { id, target });
         id
     }
 
@@ -266,7 +267,7 @@ impl Core {
 
     /// Appends an entry to the in-memory log and to the current write.
     pub(crate) fn append(&mut self, entry: Entry) {
-        self.draft.entries.push(entry.clone());
+        self.next_write.entries.push(entry.clone());
         self.log.append(entry);
     }
 
@@ -283,12 +284,12 @@ impl Core {
         self.out.configuration = Some(self.configuration().clone());
     }
 
-    /// Removes the entry at `from` and all after it: from memory, from the disk, from the memberships, and from what
-    /// pending writes will confirm.
+    /// Truncates the log at `from` (inclusive), in memory and on disk. Rolls back any truncated membership,
+    /// and prevents pending writes from marking the removed entries as durable.
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.committed,
-            "truncation at {from} would remove committed entry {}",
+            "log truncation at index {from} would remove committed entry {}",
             self.committed
         );
         self.log.truncate_from(from, previous);
@@ -296,16 +297,16 @@ impl Core {
             self.writes.truncate_from(from);
         }
         while self
-            .draft
+            .next_write
             .entries
             .last()
             .is_some_and(|entry| entry.index() >= from)
         {
-            self.draft.entries.pop();
+            self.next_write.entries.pop();
         }
         if from <= self.writes.last_submitted_index() {
-            let earlier = self.draft.truncate_from.unwrap_or(from);
-            self.draft.truncate_from = Some(earlier.min(from));
+            let earlier = self.next_write.truncate_from.unwrap_or(from);
+            self.next_write.truncate_from = Some(earlier.min(from));
             self.writes.rewind_to(from.prev());
         }
         if !self.is_bug_injected(Bug::R5Rollback) && self.memberships.truncate_from(from) {
@@ -315,8 +316,8 @@ impl Core {
 
     /// Resets the log to start after a snapshot whose file is complete and durable.
     pub(crate) fn reset_to_snapshot(&mut self, meta: &SnapshotMeta) {
-        // Committed entries are included in the snapshot. Everything else is no longer claimed to be durable.
-        let promised = self.log.durable().min(self.committed);
+        // Committed entries are included in the snapshot. Uncommitted entries no longer count as durable.
+        let promised = self.log.durable_index().min(self.committed);
         self.writes.truncate_from(self.committed.next());
         self.log.reset(
             LogBase {
@@ -326,15 +327,15 @@ impl Core {
             promised,
         );
         self.writes.rewind_to(meta.last.index);
-        self.draft.entries.clear();
-        self.draft.truncate_from = None;
-        self.draft.compact_to = None;
-        self.draft.reset_to = Some(meta.clone());
+        self.next_write.entries.clear();
+        self.next_write.truncate_from = None;
+        self.next_write.compact_to = None;
+        self.next_write.reset_to = Some(meta.clone());
         self.committed = self.committed.max(meta.last.index);
         self.memberships
             .reset(meta.last.index, meta.configuration.clone());
         self.on_configuration_changed();
-        self.cutting = None;
+        self.pending_compaction = None;
     }
 
     /// Advances the commit index, which never decreases and never exceeds the log.
@@ -358,30 +359,30 @@ impl Core {
         let durable = if self.is_bug_injected(Bug::R46) {
             self.log.last().index
         } else {
-            self.log.durable()
+            self.log.durable_index()
         };
         let end = self.committed.min(durable);
         while self.applying < end {
-            let Some(room) = self.apply_budget() else { return };
+            let Some(room) = self.remaining_apply_bytes() else { return };
             let next = self.applying.next();
             match self.log.cached_entries(next, end.next(), room) {
                 Some(entries) => self.emit_entries_to_apply(entries),
                 None if self.now < self.apply_paused_until => return,
                 None => {
-                    let stop = self.log.first_cached().min(end.next());
+                    let stop = self.log.first_cached_index().min(end.next());
                     let what = LoadTarget::Entries {
                         range: next..stop,
                         bytes_max: room,
                     };
-                    self.apply_load = Some(self.request_disk_read(LoadPurpose::Apply, what));
+                    self.apply_load = Some(self.request_disk_read(DiskReadPurpose::Apply, what));
                     return;
                 }
             }
         }
     }
 
-    /// Handles entries that were read to be applied.
-    pub(crate) fn on_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
+    /// Handles committed entries that were loaded from disk to be applied.
+    pub(crate) fn on_entries_to_apply_loaded(&mut self, id: LoadId, loaded: LoadResult) {
         if self.apply_load != Some(id) {
             return;
         }
@@ -392,14 +393,14 @@ impl Core {
             {
                 self.emit_entries_to_apply(entries);
             }
-            // The entries do not match the log. The reader reports such errors itself; this only prevents an immediate
-            // retry.
+            // The entries read from disk do not match the log. The log reader reports such errors itself; this only
+            // prevents an immediate retry.
             _ => self.apply_paused_until = self.now + 1,
         }
     }
 
     /// Remaining budget for entries to apply, in bytes; `None` if the limit is reached.
-    fn apply_budget(&self) -> Option<usize> {
+    fn remaining_apply_bytes(&self) -> Option<usize> {
         let room = self
             .config
             .unapplied_bytes_max
@@ -442,20 +443,20 @@ impl Core {
     pub(crate) fn finalize_write(&mut self) {
         let promise = (self.term, self.vote);
         let is_promised = self.writes.is_vote_submitted(promise.0, promise.1);
-        let is_log_touched = !self.draft.entries.is_empty()
-            || self.draft.truncate_from.is_some()
-            || self.draft.reset_to.is_some()
-            || self.draft.compact_to.is_some();
+        let is_log_touched = !self.next_write.entries.is_empty()
+            || self.next_write.truncate_from.is_some()
+            || self.next_write.reset_to.is_some()
+            || self.next_write.compact_to.is_some();
         let is_empty = is_promised
             && !is_log_touched
-            && self.draft.chunk.is_none()
-            && !self.draft.raise_suspicion
-            && !self.draft.clear_suspicion
-            && self.draft.then_send.is_empty();
+            && self.next_write.chunk.is_none()
+            && !self.next_write.raise_suspicion
+            && !self.next_write.clear_suspicion
+            && self.next_write.then_send.is_empty();
         if is_empty {
             return;
         }
-        let mut persist = std::mem::take(&mut self.draft);
+        let mut persist = std::mem::take(&mut self.next_write);
         if !is_promised || is_log_touched {
             let commit = self.committed;
             persist.hard_state = Some(HardState {
@@ -483,21 +484,24 @@ impl Core {
     /// If the checksum of the last removed entry is not in memory, it is read from disk first, since the next entry's
     /// checksum depends on it.
     pub(crate) fn compact(&mut self, limit: Index) {
-        let limit = limit.min(self.applied).min(self.log.durable());
-        if self.is_installing() || self.cutting.is_some() || limit <= self.log.base().id.index {
+        let limit = limit.min(self.applied).min(self.log.durable_index());
+        if self.is_installing() || self.pending_compaction.is_some() || limit <= self.log.compaction_point().id.index {
             return;
         }
         let retained = self.config.retained_bytes_max;
-        let cut = if self.log.base().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
-            let needed_by_none = limit.min(self.everywhere);
+        let cut = if self.log.compaction_point().id.index > Index(0) || self.space != DiskSpaceLevel::Ample {
+            let needed_by_none = limit.min(self.min_match_index);
             self.log.compaction_index(limit, retained).max(needed_by_none)
         } else {
             self.log.compaction_index(limit, retained + retained / 4)
         };
-        if cut <= self.log.base().id.index {
+        if cut <= self.log.compaction_point().id.index {
             return;
         }
-        let term = self.log.term(cut).expect("the compaction index is in the log");
+        let term = self
+            .log
+            .term(cut)
+            .expect("the compaction index must be in the log");
         let id = EntryId { term, index: cut };
         match self.log.checksum(cut) {
             Some(checksum) => self.compact_log_to(LogBase { id, checksum }),
@@ -506,21 +510,21 @@ impl Core {
                     range: cut..cut.next(),
                     bytes_max: 1,
                 };
-                self.cutting = Some((self.request_disk_read(LoadPurpose::Cut, what), id));
+                self.pending_compaction = Some((self.request_disk_read(DiskReadPurpose::Compaction, what), id));
             }
         }
     }
 
     /// Continues a compaction after the last entry to be removed has been read from disk.
     pub(crate) fn on_compaction_entry_loaded(&mut self, id: LoadId, loaded: &LoadResult) {
-        let Some((_, cut)) = self.cutting.take_if(|cutting| cutting.0 == id) else {
+        let Some((_, cut)) = self.pending_compaction.take_if(|cutting| cutting.0 == id) else {
             return;
         };
         let LoadResult::Entries(entries) = loaded else {
             return;
         };
         let Some(entry) = entries.first() else { return };
-        let is_due = cut.index > self.log.base().id.index && !self.is_installing();
+        let is_due = cut.index > self.log.compaction_point().id.index && !self.is_installing();
         if is_due && entry.id == cut && self.log.contains_entry(cut) && entry.is_intact() {
             self.compact_log_to(LogBase {
                 id: cut,
@@ -539,10 +543,10 @@ impl Core {
         );
         self.log.compact_to(base);
         self.memberships.compact_to(base.id.index);
-        self.draft.compact_to = Some(base);
+        self.next_write.compact_to = Some(base);
         assert!(
             self.memberships.configuration_at_index(base.id.index).is_some(),
-            "no membership exists at the compaction point"
+            "no cluster membership is recorded at the log compaction point"
         );
     }
 

@@ -10,19 +10,20 @@ use crate::membership::Configuration;
 use crate::message::{Message, ProposalOutcome, SnapshotMeta};
 use crate::types::{HardState, Index, LoadId, LogBase, NodeId, ReadId, Term, Token};
 
-/// Work for the driver. The fields are independent of each other unless stated otherwise. In particular, the leader
-/// writes to its disk in parallel with replicating to its followers.
+/// The I/O that the caller must perform, like `Ready` in etcd-io/raft. The fields are independent of each other unless
+/// stated otherwise. In particular, the leader writes to its disk in parallel with replicating to its followers.
 #[derive(Debug, Default)]
 #[must_use]
 pub struct Effects {
-    /// Messages that may be sent before anything below is durable. The transport should keep the order of messages to
-    /// the same member, but the core also works if it does not.
+    /// Messages that may be sent without waiting for `persist`. The transport should keep the order of messages to the
+    /// same member, but the Raft core also works if it does not.
     pub send: Vec<(NodeId, Message)>,
-    /// A write. Writes must be performed in token order, without skipping any. Several may share one sync.
+    /// Data to write to disk. Writes must be performed in token order, without skipping any. Several may
+    /// share one sync.
     pub persist: Option<Persist>,
     /// Data to read from disk. Results are passed back as [`crate::Input::Loaded`], in any order.
-    pub load: Vec<Load>,
-    /// The next committed entries, directly after the previous ones; empty if there are none. All of them are durable
+    pub load: Vec<LoadRequest>,
+    /// The next committed entries, to be applied in order; empty if there are none. All of them are durable
     /// on this node.
     pub apply: Vec<Entry>,
     /// Local reads that may be served or were rejected.
@@ -31,7 +32,7 @@ pub struct Effects {
     /// get its response from the state machine.
     pub outcomes: Vec<ProposalOutcome>,
     /// A snapshot to create or to install.
-    pub snapshot: Option<SnapshotWork>,
+    pub snapshot: Option<SnapshotTask>,
     /// Set when the term, the role or the known leader has changed.
     pub role: Option<RoleChange>,
     /// Set when the current membership has changed, because a membership entry was appended or truncated.
@@ -41,7 +42,7 @@ pub struct Effects {
 /// A single atomic write. The fields must be applied in the order in which they are declared.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Persist {
-    /// Token with which the driver confirms this write and every earlier one.
+    /// Sequence number with which the driver confirms this write and every earlier one.
     pub token: Token,
     /// A chunk of the snapshot being received.
     pub chunk: Option<ChunkWrite>,
@@ -49,17 +50,16 @@ pub struct Persist {
     pub reset_to: Option<SnapshotMeta>,
     /// Delete this entry and all after it.
     pub truncate_from: Option<Index>,
-    /// Entries to append. They follow directly after the remaining ones.
+    /// Entries to append. They directly follow the last entry that remains after any truncation.
     pub entries: Vec<Entry>,
     /// Term, vote and commit index. A changed term or vote must be durable, both in the log and in the storage's
     /// separate record of it, before `then_send` is sent.
     pub hard_state: Option<HardState>,
     /// Delete all entries up to and including this one. They are durable in the state machine.
     pub compact_to: Option<LogBase>,
-    /// This node has detected that it is missing entries it had acknowledged, and must record that it is suspect from
-    /// this process start on.
+    /// Whether to persist that this node has lost acknowledged entries, together with its current restart counter.
     pub raise_suspicion: bool,
-    /// Clear the suspect state (possible data loss).
+    /// Whether to clear the persisted flag that this node may have lost data.
     pub clear_suspicion: bool,
     /// Votes, vote requests and acknowledgements. They are valid only once all of the above is durable, so they must
     /// not be sent earlier (etcd-io/raft calls these attached responses).
@@ -69,7 +69,7 @@ pub struct Persist {
 /// A chunk of a snapshot file to write.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ChunkWrite {
-    /// The snapshot.
+    /// The snapshot that the chunk belongs to.
     pub meta: SnapshotMeta,
     /// Position of `data` in the file, in bytes. 0 begins a new file.
     pub offset: u64,
@@ -82,11 +82,11 @@ pub struct ChunkWrite {
 
 /// A request to read from disk.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Load {
+pub struct LoadRequest {
     /// Request ID, echoed in the response.
     pub id: LoadId,
     /// The data to read.
-    pub what: LoadTarget,
+    pub target: LoadTarget,
 }
 
 /// The data that a disk read must return.
@@ -101,11 +101,11 @@ pub enum LoadTarget {
     },
     /// A chunk of a snapshot file.
     Chunk {
-        /// The snapshot.
+        /// The snapshot to read from.
         meta: SnapshotMeta,
-        /// Position of the first byte.
+        /// Offset of the chunk in the file, in bytes.
         offset: u64,
-        /// Number of bytes.
+        /// Maximum number of bytes to read.
         bytes_max: usize,
     },
 }
@@ -121,15 +121,15 @@ pub struct ReadOutcome {
 
 /// A snapshot task for the driver.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum SnapshotWork {
+pub enum SnapshotTask {
     /// A member needs entries that are no longer in the log. Create a snapshot at the current applied index and respond
-    /// with [`crate::Input::SnapshotMade`].
-    Make {
+    /// with [`crate::Input::SnapshotCreated`].
+    Create {
         /// The snapshot must include this index.
         at_least: Index,
     },
-    /// The file is complete, and the log starts after it. Load it into the state machine and respond with
-    /// [`crate::Input::Installed`]. No entries are applied in the meantime.
+    /// A received snapshot file is complete, and the log starts after it. Load it into the state machine and
+    /// respond with [`crate::Input::Installed`]. No entries are applied in the meantime.
     Install(SnapshotMeta),
 }
 
@@ -141,7 +141,7 @@ pub enum RoleKind {
     Learner,
     /// Follows a leader or waits for one.
     Follower,
-    /// Runs a pre-vote to check whether it would win an election (thesis §9.6).
+    /// Runs a pre-vote to check whether it would win an election (Raft thesis §9.6).
     PreCandidate,
     /// Requests votes.
     Candidate,

@@ -7,9 +7,9 @@ use crate::types::{Checksum, EntryId, Index, Term};
 /// Kind of an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum EntryKind {
-    /// The empty entry a leader appends at the start of its term (thesis §6.4, paper §8).
+    /// The empty entry a leader appends at the start of its term (Raft thesis §6.4, paper §8).
     Noop,
-    /// A command for the state machine. The core does not interpret it.
+    /// A command for the state machine. The Raft core does not interpret it.
     Command,
     /// An encoded [`crate::Configuration`]. It takes effect as soon as it is appended.
     Configuration,
@@ -36,8 +36,8 @@ impl EntryKind {
     }
 }
 
-/// An entry of the log. The leader that appends it creates all values ([`Entry::seal`]); other nodes store and forward
-/// them unchanged.
+/// An entry of the log. The leader that appends it sets all fields ([`Entry::with_checksum`]); other nodes store and
+/// forward them unchanged.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Entry {
     /// Term and index.
@@ -58,7 +58,7 @@ impl Entry {
     pub const OVERHEAD_BYTES: usize = 64;
 
     /// Creates an entry with its checksum.
-    pub fn seal(id: EntryId, kind: EntryKind, payload: Bytes, previous: Checksum) -> Entry {
+    pub fn with_checksum(id: EntryId, kind: EntryKind, payload: Bytes, previous: Checksum) -> Entry {
         let checksum = checksum(id, kind, &payload, previous);
         Entry {
             id,
@@ -79,12 +79,12 @@ impl Entry {
         self.id.index
     }
 
-    /// Term of the leader that appended it.
+    /// Term of the leader that appended the entry.
     pub fn term(&self) -> Term {
         self.id.term
     }
 
-    /// Size of the entry for all limits in bytes.
+    /// Size of the entry as counted against byte limits: the payload plus a fixed overhead.
     pub fn size_bytes(&self) -> usize {
         self.payload.len() + Entry::OVERHEAD_BYTES
     }

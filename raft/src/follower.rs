@@ -1,6 +1,6 @@
 //! Follower logic: appends, heartbeats, votes, and requests to the leader.
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::{Core, TERM_AND_INDEX_MAX};
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
@@ -10,7 +10,7 @@ use crate::message::{
     VoteReply, VoteRequest,
 };
 use crate::replication::LOW_SPACE_BATCH_BYTES_MAX;
-use crate::role::Timer;
+use crate::role::ElectionTimer;
 use crate::types::{DiskSpaceLevel, Index, NodeId};
 
 /// State of a follower or learner.
@@ -19,14 +19,14 @@ pub(crate) struct Follower {
     /// The leader of the term, if it is known.
     pub(crate) leader: Option<NodeId>,
     /// Election timer. Reset by messages from the leader and by granting a vote.
-    pub(crate) timer: Timer,
+    pub(crate) timer: ElectionTimer,
 }
 
 impl Follower {
     pub(crate) fn new(core: &mut Core, leader: Option<NodeId>) -> Follower {
         Follower {
             leader,
-            timer: Timer::new(core.random_election_timeout()),
+            timer: ElectionTimer::new(core.random_election_timeout()),
         }
     }
 
@@ -37,7 +37,7 @@ impl Follower {
     }
 
     /// Returns whether a leader was heard from within the minimum election timeout. During that time this node votes
-    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (thesis §4.2.3).
+    /// for no other candidate, so a node that cannot reach the leader does not disrupt it (Raft thesis §4.2.3).
     pub(crate) fn has_live_leader(&self, election_ticks: u32) -> bool {
         self.leader.is_some() && self.timer.elapsed < election_ticks
     }
@@ -46,10 +46,10 @@ impl Follower {
 impl Core {
     // --- votes --------------------------------------------------------------------------------
 
-    /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never does, because
-    /// its log may be missing entries that it helped to commit. Neither does a node that knows no membership yet;
-    /// otherwise two nodes that have lost their data could elect each other. A learner may vote, because the
-    /// candidate's log may already contain the entry that promotes it (R6).
+    /// Returns whether this node would grant the vote. A suspect node (one with possible data loss) never
+    /// does, because its log may be missing entries that it helped to commit. Neither does a node that knows
+    /// no membership yet; otherwise two nodes that have lost their data could elect each other. A learner may
+    /// vote, because the candidate's log may already contain the entry that promotes it (see `Bug::R6`).
     fn may_grant_vote(&self, request: &VoteRequest) -> bool {
         let is_barred = self.is_bug_injected(Bug::R6) && self.configuration().is_learner(self.id());
         self.suspicion.is_none()
@@ -94,20 +94,23 @@ impl Core {
 
     // --- appends ------------------------------------------------------------------------------
 
-    /// Handles an append of the current leader, which may be empty (paper §5.3).
+    /// Handles an append of the current leader, which may be empty (Raft paper §5.3).
     pub(crate) fn on_append(&mut self, from: NodeId, append: Append) {
         let Some(configurations) = validate_append(&append, self) else {
             return;
         };
         let end = Index(append.previous.index.0 + append.entries.len() as u64);
-        let (base, is_empty) = (self.log.base().id.index, append.entries.is_empty());
+        let (base, is_empty) = (self.log.compaction_point().id.index, append.entries.is_empty());
         if self.detect_conflict(from, &append) {
             return;
         }
         if append.previous.index >= base && !self.log.contains_entry(append.previous) {
             let hint = self.log.last_possible_match(append.previous);
-            let asked = append.previous.index;
-            self.reply(from, Body::AppendReply(AppendReply::Rejected { asked, hint }));
+            let previous_index = append.previous.index;
+            self.reply(
+                from,
+                Body::AppendReply(AppendReply::Rejected { previous_index, hint }),
+            );
             return;
         }
         // Compacted entries are committed, so the leader's log contains the same ones.
@@ -119,7 +122,7 @@ impl Core {
                 return;
             }
             if !self.continues_checksum_chain(first) {
-                // A correct leader never sends such an append.
+                // A correct leader never sends an append that breaks the checksum chain.
                 return;
             }
         }
@@ -158,8 +161,9 @@ impl Core {
         }
     }
 
-    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of them; such
-    /// an append must change nothing, and in particular must not truncate the log (R12).
+    /// Number of leading entries that are already in the log. For a stale or duplicate append this is all of
+    /// them; such an append must change nothing, and in particular must not truncate the log (see
+    /// `Bug::R12`).
     fn count_existing_entries(&self, entries: &[Entry], base: Index) -> usize {
         let is_new = |entry: &&Entry| entry.index() > base && !self.log.contains_entry(entry.id);
         entries
@@ -168,8 +172,9 @@ impl Core {
             .unwrap_or(entries.len())
     }
 
-    /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not lower than
-    /// that of the entry before. The append does not contain that term if it begins before the base.
+    /// Returns whether the first new entry continues the chain of checksums in this log, and its term is not
+    /// lower than that of the entry before. An append that begins before the compaction point does not carry
+    /// the previous term.
     fn continues_checksum_chain(&self, first: &Entry) -> bool {
         let before = first.index().prev();
         let is_linked = self
@@ -180,8 +185,9 @@ impl Core {
     }
 
     /// Returns whether there is enough disk space for these entries. Only the leader knows which commands are
-    /// essential, so a follower that is low on space accepts all small entries, which include deletions, trims and
-    /// memberships; the disk reserve covers other small entries. At the critical level it accepts none.
+    /// essential, so a follower that is low on space accepts all small entries, which include deletions,
+    /// history trimming and membership changes; the disk reserve covers other small entries. At the critical
+    /// level it accepts none.
     fn has_space_for_entries(&self, entries: &[Entry]) -> bool {
         match self.space {
             DiskSpaceLevel::Ample => true,
@@ -193,11 +199,12 @@ impl Core {
         }
     }
 
-    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable (R2).
+    /// Acknowledges that the log matches the leader's up to `matched`. Sent after the entries are durable
+    /// (see `Bug::R2`).
     fn acknowledge_entries(&mut self, to: NodeId, matched: Index) {
         self.acknowledged = (self.term, matched);
         let reply = Body::AppendReply(AppendReply::Accepted { matched });
-        if matched <= self.log.durable() || self.is_bug_injected(Bug::R2) {
+        if matched <= self.log.durable_index() || self.is_bug_injected(Bug::R2) {
             self.reply(to, reply);
         } else {
             self.send_after_persist(to, reply);
@@ -205,17 +212,20 @@ impl Core {
     }
 
     pub(crate) fn on_heartbeat(&mut self, from: NodeId, heartbeat: Heartbeat) {
-        if heartbeat.held.is_some_and(|held| self.has_lost_entry(held)) {
-            self.raise_suspicion();
+        if heartbeat
+            .last_acknowledged
+            .is_some_and(|held| self.has_lost_entry(held))
+        {
+            self.mark_possible_data_loss();
         }
-        self.everywhere = heartbeat.everywhere;
+        self.min_match_index = heartbeat.min_match_index;
         // The leader has capped the commit index at what it knows to be in this log. A suspect node (one with possible
         // data loss) may be missing these entries, or have different ones from an older copy of its data directory. It
         // gets the commit index from appends instead, which identify the preceding entry.
         if self.suspicion.is_none() {
             self.advance_commit_index(self.committed.max(heartbeat.commit.min(self.log.last().index)));
         }
-        let durable = self.log.durable();
+        let durable = self.log.durable_index();
         self.reply(
             from,
             Body::HeartbeatReply(HeartbeatReply {
@@ -225,8 +235,9 @@ impl Core {
         );
     }
 
-    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while this node
-    /// could neither follow it nor be elected, because of pre-vote and check-quorum (R7).
+    /// Replies to a stale leader with the current term. Otherwise that leader would continue to lead, while
+    /// this node could neither follow it nor be elected, because of pre-vote and check-quorum (see
+    /// `Bug::R7`).
     pub(crate) fn on_outdated_leader(&mut self, from: NodeId) {
         if self.is_bug_injected(Bug::R7) {
             return;
@@ -248,7 +259,7 @@ impl Core {
         };
         self.forward_proposals(leader, proposals);
         let now = self.now;
-        let ids = self.asked.take_due(now);
+        let ids = self.forwarded_reads.take_reads_to_send(now);
         if !ids.is_empty() {
             self.send(leader, Body::ReadIndex(ids));
         }
@@ -277,48 +288,50 @@ impl Core {
         &mut self,
         to: NodeId,
         proposals: &[Proposal],
-        refusal: Refusal,
+        rejection: Refusal,
     ) {
-        let result = Err(refusal);
-        let refused = proposals
+        let result = Err(rejection);
+        let rejected = proposals
             .iter()
             .map(|proposal| ProposalOutcome {
                 id: proposal.id,
                 result,
             })
             .collect();
-        self.send(to, Body::ForwardReply(refused));
+        self.send(to, Body::ForwardReply(rejected));
     }
 
     /// Handles the leader's reply to local read index requests.
     pub(crate) fn on_read_index_reply(&mut self, reply: ReadIndexReply) {
-        if reply.asker != self.identity.boot {
+        if reply.requester_boot != self.identity.boot {
             return;
         }
-        // That node was no longer the leader. The reads stay pending and are sent to the next leader.
+        // The node that answered the read index request was no longer the leader. The reads stay pending and are sent
+        // to the next leader.
         if matches!(reply.result, Err(Refusal::NoLeader | Refusal::NotLeader(_))) {
             return;
         }
         for id in reply.ids {
-            if self.asked.remove(id) {
+            if self.forwarded_reads.remove(id) {
                 self.emit_read_outcome(id, reply.result);
             }
         }
     }
 
     /// Retries read index requests that may have been lost, and rejects reads that have timed out.
-    pub(crate) fn tick_reads(&mut self) {
-        if self.asked.count() == 0 {
+    pub(crate) fn retry_or_expire_reads(&mut self) {
+        if self.forwarded_reads.count() == 0 {
             return;
         }
         let now = self.now;
         for id in self
-            .asked
+            .forwarded_reads
             .take_expired(now, 2 * u64::from(self.config.election_ticks))
         {
             self.emit_read_outcome(id, Err(Refusal::NoLeader));
         }
-        self.asked.retry(now, 2 * u64::from(self.config.heartbeat_ticks));
+        self.forwarded_reads
+            .retry(now, 2 * u64::from(self.config.heartbeat_ticks));
     }
 }
 
@@ -338,8 +351,8 @@ fn validate_append(append: &Append, core: &Core) -> Option<Vec<(Index, Configura
         if !is_next || !is_chained || entry.term() > core.term || core.is_too_large(&entry.payload) {
             return None;
         }
-        // Entries that are already in the log are only compared by ID. All entries after the first new one are new as
-        // well, because that one replaces everything from its index on.
+        // Entries that are already in the log are only compared by ID. All entries after the first new one
+        // are new as well, because appending it truncates the rest of the log.
         is_new |= !core.log.contains_entry(entry.id);
         if is_new {
             if !entry.is_intact() {

@@ -1,4 +1,4 @@
-//! Events that the driver passes to the core.
+//! Events that the driver passes to the Raft core.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use crate::membership::Change;
 use crate::message::{Message, Proposal, SnapshotMeta};
 use crate::types::{DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Token};
 
-/// An event. The driver must pass events in the order in which it observed them.
+/// An input event for the Raft core. The driver must pass events in the order in which it observed them.
 #[derive(Clone, Debug)]
 pub enum Input {
     /// One tick of the driver's clock has passed. [`crate::Config`] defines times in ticks.
@@ -20,7 +20,7 @@ pub enum Input {
     Change {
         /// ID chosen by the caller, echoed in [`crate::Effects::outcomes`].
         id: ProposalId,
-        /// The change.
+        /// The requested membership change.
         change: Change,
     },
     /// Local linearizable reads that need a read index.
@@ -38,16 +38,16 @@ pub enum Input {
     Applied(Index),
     /// All entries up to this index are durable in the state machine, so the log may be compacted up to it.
     Compact(Index),
-    /// Response to a [`crate::Load`].
+    /// Result of a disk read ([`crate::LoadRequest`]).
     Loaded {
         /// ID of the request.
         id: LoadId,
         /// The data that was read.
         result: LoadResult,
     },
-    /// The snapshot requested by [`crate::SnapshotWork::Make`] is complete and synced on this node's disk. `None` if it
-    /// could not be created; the core requests it again when needed.
-    SnapshotMade(Option<SnapshotMeta>),
+    /// The snapshot requested by [`crate::SnapshotWork::Create`] is complete and synced on this node's disk. `None` if
+    /// it could not be created; the Raft core requests it again when needed.
+    SnapshotCreated(Option<SnapshotMeta>),
     /// The state machine has loaded the snapshot of [`crate::SnapshotWork::Install`].
     Installed(SnapshotMeta),
     /// The complete snapshot file does not match its metadata and was discarded. This must precede the
@@ -61,7 +61,7 @@ pub enum Input {
     KeepMax(u64),
 }
 
-/// The response to a [`crate::Load`].
+/// Result of a disk read ([`crate::LoadRequest`]).
 #[derive(Clone, Debug)]
 pub enum LoadResult {
     /// Consecutive entries from the start of the range: at least one, at most as many as requested.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::core::Core;
 use crate::entry::{Entry, EntryKind};
 use crate::error::Refusal;
@@ -12,9 +12,9 @@ use crate::inflight::EntrySizeQueue;
 use crate::membership::{Change, Configuration};
 use crate::message::{
     AppendReply, Body, Heartbeat, HeartbeatReply, Proposal, ProposalOutcome, ReadIndexReply, Sender,
-    SuspicionCleared,
+    DataLossRepaired,
 };
-use crate::progress::{Progress, ReplicationMode, StaleAckBugs};
+use crate::progress::{Progress, ReplicationMode, InjectedStaleAckBugs};
 use crate::read::{LeaderReads, PendingRead};
 use crate::transfer::Transfer;
 use crate::types::{Boot, DiskSpaceLevel, EntryId, Index, NodeId, ProposalId, ReadId};
@@ -29,18 +29,20 @@ pub(crate) struct Leader {
     noop: Index,
     /// Ticks since the last heartbeat.
     pub(crate) heartbeat_elapsed: u32,
-    /// Number of the newest heartbeat. Strictly increasing within the term.
+    /// Sequence number of the latest heartbeat. Strictly increasing within the term.
     pub(crate) round: u64,
     pub(crate) reads: LeaderReads,
     pub(crate) transfer: Option<Transfer>,
     /// Sizes of the entries appended by this leader but not committed.
     uncommitted: EntrySizeQueue,
-    /// Set when the leader must step down at the end of the step batch, because it has lost its quorum or was removed.
-    is_over: bool,
+    /// Set when the leader must step down after the current batch of inputs, because it has lost its quorum
+    /// or was removed.
+    must_step_down: bool,
 }
 
 impl Leader {
-    /// Starts a term. Appends the no-op (paper §8, R4) and initially assumes that every peer has the complete log.
+    /// Starts a term. Appends the no-op (Raft paper §8; see `Bug::R4`) and initially assumes that every peer has the
+    /// complete log.
     pub(crate) fn new(core: &mut Core) -> Leader {
         let mut leader = Leader {
             peers: BTreeMap::new(),
@@ -50,18 +52,18 @@ impl Leader {
             reads: LeaderReads::default(),
             transfer: None,
             uncommitted: EntrySizeQueue::default(),
-            is_over: false,
+            must_step_down: false,
         };
         leader.update_peers(core);
         leader.noop = leader.append(core, EntryKind::Noop, Bytes::new()).index;
-        for id in core.asked.take_all() {
-            leader.queue_read(core, PendingRead { asker: None, id });
+        for id in core.forwarded_reads.take_all() {
+            leader.queue_read(core, PendingRead { requester: None, id });
         }
         leader
     }
 
     pub(crate) fn must_step_down(&self) -> bool {
-        self.is_over
+        self.must_step_down
     }
 
     pub(crate) fn uncommitted_bytes(&self) -> usize {
@@ -101,12 +103,12 @@ impl Leader {
         }
         self.tick_transfer(core);
         self.tick_snapshots(core);
-        self.tick_reads(core);
+        self.expire_reads(core);
         self.check_quorum(core);
     }
 
     /// Rejects reads that timed out waiting for a heartbeat round. They are safe to retry.
-    fn tick_reads(&mut self, core: &mut Core) {
+    fn expire_reads(&mut self, core: &mut Core) {
         let late = self
             .reads
             .take_expired(core.now, 2 * u64::from(core.config.election_ticks));
@@ -114,7 +116,7 @@ impl Leader {
     }
 
     /// Steps down if no quorum has responded within an election timeout. Another node may already be the leader, and
-    /// clients should not wait for this one (thesis §6.2).
+    /// clients should not wait for this one (Raft thesis §6.2).
     fn check_quorum(&mut self, core: &Core) {
         let is_heard = |id: NodeId| {
             id == core.id()
@@ -123,7 +125,7 @@ impl Leader {
                 })
         };
         if !core.configuration().has_quorum(is_heard) {
-            self.is_over = true;
+            self.must_step_down = true;
         }
     }
 
@@ -131,13 +133,14 @@ impl Leader {
     fn send_heartbeat(&mut self, core: &mut Core) {
         self.heartbeat_elapsed = 0;
         self.round += 1;
-        let everywhere = self.min_match_index(core);
+        let min_match_index = self.min_match_index(core);
         for (id, peer) in &self.peers {
             let heartbeat = Heartbeat {
                 commit: core.committed.min(peer.matched),
                 round: self.round,
-                held: core.last_acknowledged_entry(*id, peer.promised.max(peer.matched)),
-                everywhere,
+                last_acknowledged: core
+                    .last_acknowledged_entry(*id, peer.matched_before_restart.max(peer.matched)),
+                min_match_index,
             };
             core.send(*id, Body::Heartbeat(heartbeat));
         }
@@ -153,20 +156,20 @@ impl Leader {
 
     /// Appends the proposals that can be accepted. Rejections are sent to `from`, or reported to local clients.
     pub(crate) fn propose(&mut self, core: &mut Core, proposals: Vec<Proposal>, from: Option<NodeId>) {
-        let ample = self.space_rejection(core, false);
-        let scarce = self.space_rejection(core, true);
-        let mut refused = Vec::new();
+        let ample = self.low_disk_space_error(core, false);
+        let scarce = self.low_disk_space_error(core, true);
+        let mut rejected = Vec::new();
         for proposal in proposals {
             let space = if proposal.essential { scarce } else { ample };
-            let refusal = self.proposal_rejection(core, &proposal, space);
-            match (refusal, from) {
-                (Some(refusal), Some(_)) => {
-                    refused.push(ProposalOutcome {
+            let rejection = self.proposal_rejection_reason(core, &proposal, space);
+            match (rejection, from) {
+                (Some(rejection), Some(_)) => {
+                    rejected.push(ProposalOutcome {
                         id: proposal.id,
-                        result: Err(refusal),
+                        result: Err(rejection),
                     });
                 }
-                (Some(refusal), None) => core.emit_proposal_outcome(proposal.id, Err(refusal)),
+                (Some(rejection), None) => core.emit_proposal_outcome(proposal.id, Err(rejection)),
                 (None, from) => {
                     let id = self.append(core, EntryKind::Command, proposal.payload);
                     if from.is_none() {
@@ -175,12 +178,12 @@ impl Leader {
                 }
             }
         }
-        if let (Some(from), false) = (from, refused.is_empty()) {
-            core.send(from, Body::ForwardReply(refused));
+        if let (Some(from), false) = (from, rejected.is_empty()) {
+            core.send(from, Body::ForwardReply(rejected));
         }
     }
 
-    fn proposal_rejection(
+    fn proposal_rejection_reason(
         &self,
         core: &Core,
         proposal: &Proposal,
@@ -196,14 +199,15 @@ impl Leader {
             return space;
         }
         let bytes = self.uncommitted.bytes() + proposal.payload.len() + Entry::OVERHEAD_BYTES;
-        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest ones could starve.
+        // If there are no uncommitted entries, any entry is accepted. Otherwise the largest entries could
+        // starve.
         let is_over = bytes > core.config.uncommitted_bytes_max && !self.uncommitted.is_empty();
         is_over.then_some(Refusal::Overloaded)
     }
 
     /// Returns the rejection reason if there is not enough disk space for another entry, on this node or on too many
     /// members. In the latter case the entry could not be committed, so it is rejected before it is appended.
-    fn space_rejection(&self, core: &Core, essential: bool) -> Option<Refusal> {
+    fn low_disk_space_error(&self, core: &Core, essential: bool) -> Option<Refusal> {
         let takes = |space: DiskSpaceLevel| match space {
             DiskSpaceLevel::Ample => true,
             DiskSpaceLevel::Low => essential,
@@ -234,16 +238,16 @@ impl Leader {
             let term = core.log.term(index).unwrap_or_default();
             return Ok(EntryId { term, index });
         };
-        if let Some(refusal) = self.change_rejection(core) {
-            return Err(refusal);
+        if let Some(rejection) = self.membership_change_error(core) {
+            return Err(rejection);
         }
         Ok(self.append_configuration(core, next))
     }
 
-    /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new leader,
-    /// which does not know the commit index yet, could start a change that overlaps with one of its predecessor (R4,
-    /// R5; Ongaro's note of 2015).
-    fn change_rejection(&self, core: &Core) -> Option<Refusal> {
+    /// Only one change may be in progress, and none may start before the no-op is committed. Otherwise a new
+    /// leader, which does not know the commit index yet, could start a change that overlaps with a change of
+    /// the previous leader (Ongaro's note of 2015; see `Bug::R4`, `Bug::R5`).
+    fn membership_change_error(&self, core: &Core) -> Option<Refusal> {
         if !self.is_noop_committed(core) && !core.is_bug_injected(Bug::R4) {
             return Some(Refusal::TermNotCommitted);
         }
@@ -254,7 +258,7 @@ impl Leader {
         if is_pending && !core.is_bug_injected(Bug::R5) {
             return Some(Refusal::ChangeInProgress);
         }
-        self.space_rejection(core, true)
+        self.low_disk_space_error(core, true)
     }
 
     /// Appends a configuration, which takes effect immediately.
@@ -279,7 +283,7 @@ impl Leader {
             self.maybe_commit(core);
             return;
         }
-        if self.change_rejection(core).is_some() {
+        if self.membership_change_error(core).is_some() {
             return;
         }
         let is_ready = |id: &NodeId| {
@@ -313,7 +317,7 @@ impl Leader {
         if sender.boot < peer.boot {
             return;
         }
-        let belief = StaleAckBugs {
+        let belief = InjectedStaleAckBugs {
             in_restarts: core.is_bug_injected(Bug::R44) || core.is_bug_injected(Bug::R53),
             in_suspects: core.is_bug_injected(Bug::R44),
         };
@@ -323,20 +327,22 @@ impl Leader {
             suspect.target = target;
         }
         if is_reply {
-            peer.heard_at = core.now;
+            peer.last_reply_at = core.now;
         }
     }
 
     pub(crate) fn on_append_reply(&mut self, core: &mut Core, from: NodeId, reply: AppendReply) {
         match reply {
             AppendReply::Accepted { matched } => self.on_append_accepted(core, from, matched),
-            AppendReply::Rejected { asked, hint } => self.on_append_rejected(core, from, asked, hint),
+            AppendReply::Rejected { previous_index, hint } => {
+                self.on_append_rejected(core, from, previous_index, hint)
+            }
             AppendReply::NoSpace => {
                 let Some(peer) = self.peers.get_mut(&from) else {
                     return;
                 };
-                // The next heartbeat retries, or in snapshot mode the next progress query. An earlier retry is useless,
-                // because free space does not change that fast.
+                // Retry at the next heartbeat or, during a snapshot transfer, at the next progress query. An
+                // earlier retry is useless, because free space does not change that fast.
                 if matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                     return;
                 }
@@ -361,7 +367,7 @@ impl Leader {
         match &peer.mode {
             ReplicationMode::Probe { .. } => peer.become_replicate(),
             ReplicationMode::Replicate => {}
-            ReplicationMode::Snapshot(_) if peer.matched >= core.log.base().id.index => {
+            ReplicationMode::Snapshot(_) if peer.matched >= core.log.compaction_point().id.index => {
                 peer.become_replicate()
             }
             ReplicationMode::Snapshot(_) => {}
@@ -375,13 +381,13 @@ impl Leader {
         if let Some(peer) = self.peers.get_mut(&id) {
             peer.update_catch_up_round(last, core.now, core.config.election_ticks);
         }
-        self.maybe_clear_suspicion(core, id);
+        self.maybe_clear_data_loss_flag(core, id);
         self.maybe_commit(core);
     }
 
     /// Notifies a suspect peer (one with possible data loss) that it counts towards quorums again, once its log
     /// contains everything it could have acknowledged. Repeated until the peer's messages confirm it.
-    fn maybe_clear_suspicion(&mut self, core: &mut Core, id: NodeId) {
+    fn maybe_clear_data_loss_flag(&mut self, core: &mut Core, id: NodeId) {
         let Some(peer) = self.peers.get(&id) else { return };
         let Some(suspect) = peer.suspect else { return };
         let is_refilled = suspect.target.is_some_and(|target| peer.matched >= target);
@@ -389,7 +395,7 @@ impl Leader {
             let boot = peer.boot;
             core.send(
                 id,
-                Body::Cleared(SuspicionCleared {
+                Body::Cleared(DataLossRepaired {
                     suspicion: suspect.since,
                     boot,
                 }),
@@ -398,20 +404,19 @@ impl Leader {
     }
 
     /// Advances the commit index to what a quorum has stored, but only if that is an entry of the current term. An
-    /// older entry may still be replaced even if a majority has stored it (paper §5.4.2 and figure 8; R3).
+    /// older entry may still be replaced even if a majority has stored it (Raft paper §5.4.2 and figure 8; see
+    /// `Bug::R3`).
     pub(crate) fn maybe_commit(&mut self, core: &mut Core) {
         let own = if core.is_bug_injected(Bug::R2) {
             core.log.last().index
         } else {
-            core.log.durable()
+            core.log.durable_index()
         };
         let matched = |id: NodeId| {
             if id == core.id() {
                 own
             } else {
-                self.peers
-                    .get(&id)
-                    .map_or(Index(0), Progress::counted_match_index)
+                self.peers.get(&id).map_or(Index(0), Progress::quorum_match_index)
             }
         };
         let Some(agreed) = core.configuration().quorum_value(matched) else {
@@ -430,9 +435,9 @@ impl Leader {
             self.on_noop_committed(core);
         }
         if core.memberships.index() <= core.committed && !core.is_voter() {
-            // The leader's own removal is committed (thesis §4.2.2). The messages of this step batch notify the other
-            // members.
-            self.is_over = true;
+            // The leader's own removal is committed (Raft thesis §4.2.2). The messages sent before it steps down notify
+            // the other members.
+            self.must_step_down = true;
         }
     }
 
@@ -456,7 +461,7 @@ impl Leader {
         if reply.round > self.round {
             return;
         }
-        peer.echoed = peer.echoed.max(reply.round);
+        peer.acked_round = peer.acked_round.max(reply.round);
         if !core.is_bug_injected(Bug::R14) {
             self.resume_replication(core, from, reply);
         }
@@ -467,30 +472,30 @@ impl Leader {
         self.retry_transfer(from);
     }
 
-    /// Queues a read. It waits until the no-op is committed (thesis §6.4) and a quorum has acknowledged a later
+    /// Queues a read. It waits until the no-op is committed (Raft thesis §6.4) and a quorum has acknowledged a later
     /// heartbeat.
     pub(crate) fn queue_read(&mut self, core: &mut Core, reader: PendingRead) {
-        if let Err(refusal) = self.reads.add(reader, core.now, core.config.readers_max) {
-            respond_to_reads(core, vec![reader], Err(refusal));
+        if let Err(rejection) = self.reads.add(reader, core.now, core.config.readers_max) {
+            respond_to_reads(core, vec![reader], Err(rejection));
         }
     }
 
     /// Handles a read index request from a follower.
     pub(crate) fn on_read_index(&mut self, core: &mut Core, from: NodeId, boot: Boot, ids: Vec<ReadId>) {
-        let mut refused = Vec::new();
+        let mut rejected = Vec::new();
         for id in ids {
             let reader = PendingRead {
-                asker: Some((from, boot)),
+                requester: Some((from, boot)),
                 id,
             };
             if self.reads.add(reader, core.now, core.config.readers_max).is_err() {
-                refused.push(reader);
+                rejected.push(reader);
             }
         }
-        respond_to_reads(core, refused, Err(Refusal::Overloaded));
+        respond_to_reads(core, rejected, Err(Refusal::Overloaded));
     }
 
-    fn start_reads(&mut self, core: &mut Core) {
+    fn start_read_index_round(&mut self, core: &mut Core) {
         if core.is_bug_injected(Bug::R9) && self.reads.has_queued_reads() {
             self.round += 1;
             self.reads.start_round(self.round, core.committed);
@@ -511,14 +516,14 @@ impl Leader {
     }
 
     fn serve_reads(&mut self, core: &mut Core) {
-        if !self.reads.has_rounds() {
+        if !self.reads.has_inflight_rounds() {
             return;
         }
         let echoed = |id: NodeId| {
             if id == core.id() {
                 self.round
             } else {
-                self.peers.get(&id).map_or(0, Progress::counted_heartbeat_round)
+                self.peers.get(&id).map_or(0, Progress::acked_round_for_quorum)
             }
         };
         if let Some(agreed) = core.configuration().quorum_value(echoed) {
@@ -534,26 +539,26 @@ impl Leader {
 
     // --- end of a step batch, and stepping down -----------------------------------------------
 
-    /// Performs the follow-up work for all inputs of a step batch, once per batch.
-    pub(crate) fn finish_step_batch(&mut self, core: &mut Core) {
+    /// Performs the leader's work, such as replication, that is deferred until the end of a batch of inputs.
+    pub(crate) fn finish_input_batch(&mut self, core: &mut Core) {
         self.advance_membership(core);
         self.advance_transfer(core);
-        self.start_reads(core);
+        self.start_read_index_round(core);
         self.replicate(core);
     }
 
     /// Steps down. Forwarded reads are rejected; local reads wait for the next leader.
     pub(crate) fn step_down(mut self, core: &mut Core, leader: Option<NodeId>) {
-        let refusal = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
+        let rejection = leader.map_or(Refusal::NoLeader, Refusal::NotLeader);
         let (own, others) = self
             .reads
             .take_all()
             .into_iter()
-            .partition(|reader| reader.asker.is_none());
-        respond_to_reads(core, others, Err(refusal));
+            .partition(|reader| reader.requester.is_none());
+        respond_to_reads(core, others, Err(rejection));
         let own: Vec<PendingRead> = own;
         for reader in own {
-            core.asked.add(reader.id, core.now);
+            core.forwarded_reads.add(reader.id, core.now);
         }
     }
 }
@@ -562,12 +567,19 @@ impl Leader {
 fn respond_to_reads(core: &mut Core, readers: Vec<PendingRead>, result: Result<Index, Refusal>) {
     let mut others: BTreeMap<(NodeId, Boot), Vec<ReadId>> = BTreeMap::new();
     for reader in readers {
-        match reader.asker {
+        match reader.requester {
             None => core.emit_read_outcome(reader.id, result),
-            Some(asker) => others.entry(asker).or_default().push(reader.id),
+            Some(requester_boot) => others.entry(requester_boot).or_default().push(reader.id),
         }
     }
-    for ((node, asker), ids) in others {
-        core.send(node, Body::ReadIndexReply(ReadIndexReply { ids, result, asker }));
+    for ((node, requester_boot), ids) in others {
+        core.send(
+            node,
+            Body::ReadIndexReply(ReadIndexReply {
+                ids,
+                result,
+                requester_boot,
+            }),
+        );
     }
 }

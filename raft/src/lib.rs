@@ -7,13 +7,13 @@
 //!
 //! This page is the contract between the core and its driver: it should be enough to write another driver.
 //!
-//! # A turn
+//! # The driver loop
 //!
 //! ```text
 //! loop {
-//!     wait for one input; step it; step everything else that is there already
-//!     let effects = raft.take_effects();   // gathered over all of these
-//!     start all of it; nothing below waits for anything else in the same turn
+//!     wait for one input; step it; step all other queued inputs
+//!     let effects = raft.take_effects();   // the combined effects of these inputs
+//!     start all effects; none waits for another effect of the same iteration
 //! }
 //! ```
 //!
@@ -22,7 +22,7 @@
 //! may defer `Raft::deferrable_ticks` ticks. [`Raft::has_effects`] is true after every step until the effects are
 //! taken; the effects may be empty.
 //!
-//! # What the owner does with effects
+//! # Handling effects
 //!
 //! | field | action | response |
 //! |---|---|---|
@@ -32,7 +32,7 @@
 //! | `apply` | apply to the state machine, in order | [`Input::Applied`] of the last one (or of any prefix) |
 //! | `reads` | serve once that index is applied | - |
 //! | `outcomes` | report rejections, and the positions of appended entries, to the proposers | - |
-//! | `snapshot` | create one, or install the one received. If `apply` is set too, it comes first | [`Input::SnapshotMade`], [`Input::Installed`] |
+//! | `snapshot` | create one, or install the one received. If `apply` is set too, it comes first | [`Input::SnapshotCreated`], [`Input::Installed`] |
 //! | `role`, `configuration` | notify observers; connect to the members | - |
 //!
 //! # Ordering rules
@@ -46,7 +46,7 @@
 //!    earlier ones.
 //! 4. A changed term or vote must be durable wherever recovery looks for it before `then_send` is sent. `hard_state`
 //!    also accompanies entries; then only `commit` is new, and losing it is harmless.
-//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `LoadResult`, `SnapshotMade` and
+//! 5. Inputs are passed in the order in which the driver observed them. `Applied`, `Loaded`, `SnapshotCreated` and
 //!    `Installed` may arrive late; stale ones are ignored.
 //! 6. A failed write is fatal: pass no more inputs, and restart from the disk. There is no input for it.
 //! 7. After a crash all state comes from [`RecoveredState`]: entries above `RecoveredState::applied` may be applied again, so
@@ -59,7 +59,7 @@
 //!     [`Input::SnapshotRefused`] before that chunk's [`Input::Persisted`], and removes the chunk's [`SnapshotReply`]
 //!     from `then_send`. This is the only message that may be withheld (R15).
 //!
-//! # What the core promises
+//! # Guarantees
 //!
 //! - Entries in `apply` are committed and durable on this node (min(commit, durable)), contiguous, each
 //!   exactly once per run, within [`Config::unapplied_bytes_max`] of unconfirmed bytes.
@@ -73,7 +73,7 @@
 //! - No message causes a panic: malformed ones are dropped. Violated internal invariants, and drivers that break the
 //!   rules above, do cause a panic, in release builds too.
 //!
-//! # What the owner must not do
+//! # What the driver must not do
 //!
 //! - Use a [`ProposalId`] or a [`ReadId`] twice, *even in another boot or incarnation* of the node or for a retry of
 //!   the same command. Replies are matched by these IDs, may arrive late or twice, and may be meant for an earlier
@@ -91,7 +91,7 @@
 //! that size; at `Critical` it accepts none ([`AppendReply::NoSpace`]). Term and vote are always written. A member that
 //! is low on space is neither promoted nor chosen as a transfer target, and at `Critical` it does not campaign.
 //!
-//! # Suspicion
+//! # Suspected data loss
 //!
 //! A node that may have lost acknowledged entries is *suspect*: it starts with [`RecoveredState::suspicion`] and reports
 //! this in every [`Sender`]. It does not vote, campaign, or get promoted; leaders reset its match index to 0, count
@@ -104,13 +104,13 @@
 //! the last entry that its receiver has acknowledged in this term ([`AcknowledgedEntry`]); a node that is missing this entry marks
 //! itself as suspect ([`Persist::raise_suspicion`]; R53).
 //!
-//! # Members that are behind
+//! # Lagging members
 //!
 //! A leader compacts its log ([`Input::Compact`]) only as far as responsive members have it, or will have it from the
 //! snapshot that they are receiving, however long that takes (R55). [`Input::KeepMax`] limits the bytes retained this
 //! way; nothing is retained on a disk that is low on space.
 //!
-//! # Words
+//! # Terminology
 //!
 //! - *last, durable, committed, applied*: the last index in memory; that survives a crash; that no leader can
 //!   overwrite; that the state machine has confirmed. applied <= min(committed, durable), and both <= last.
@@ -121,7 +121,7 @@
 //! - *incarnation, boot*: a random number that a node chooses when its data directory is created; a counter of its
 //!   starts.
 //!
-//! # What it follows
+//! # References
 //!
 //! | topic | modules | source |
 //! |---|---|---|
@@ -133,18 +133,18 @@
 //! | commit rule | `leader` | paper §5.4.2 |
 //! | membership, learners | `membership`, `leader`, `quorum` | thesis §4.1-4.3 |
 //! | transfer | `transfer` | thesis §3.10 |
-//! | snapshots, compaction | `send`, `receive`, `log` | paper §7; thesis §5 |
-//! | silent data loss | `suspicion`, `conflict` | this crate |
+//! | snapshots, compaction | `snapshot_send`, `snapshot_receive`, `log` | paper §7; thesis §5 |
+//! | silent data loss | `data_loss`, `conflict` | this crate |
 //! | ReadIndex | `read`, `leader` | thesis §6.4 |
-//! | tick coalescing | `idle` | this crate |
+//! | tick coalescing | `tick_coalescing` | this crate |
 //!
-//! # Seeded bugs
+//! # Injected bugs
 //!
 //! With the feature `seeded-bugs`, [`Config`] has a field `bug: Option<Bug>` that switches one guard off; see [`Bug`]
 //! for the list. Comments refer to the hazards behind these guards by the same names: R1, R2, R3, R4, R5, R5Rollback,
 //! R6, R7, R9, R12, R13, R14, R15, R16, R30, R43, R44, R46, R51, R53, R54, R55.
 
-mod bugs;
+mod injected_bugs;
 mod candidate;
 mod config;
 mod conflict;
@@ -153,7 +153,7 @@ mod effects;
 mod entry;
 mod error;
 mod follower;
-mod idle;
+mod tick_coalescing;
 mod inflight;
 mod input;
 mod leader;
@@ -164,23 +164,23 @@ mod node;
 mod progress;
 mod quorum;
 mod read;
-mod receive;
-mod recovered;
+mod recovered_state;
 mod replication;
 mod role;
-mod send;
+mod snapshot_receive;
+mod snapshot_send;
 mod status;
-mod suspicion;
+mod data_loss;
 mod transfer;
 mod types;
 mod writes;
 
-pub use bugs::Bug;
+pub use injected_bugs::Bug;
 
 pub use config::Config;
 pub use conflict::Conflict;
 pub use effects::{
-    ChunkWrite, Effects, Load, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotWork,
+    ChunkWrite, Effects, LoadRequest, LoadTarget, Persist, ReadOutcome, RoleChange, RoleKind, SnapshotTask,
 };
 pub use entry::{Entry, EntryKind};
 pub use error::{ConfigError, Refusal};
@@ -188,12 +188,12 @@ pub use input::{Input, LoadResult};
 pub use membership::{ADDRESS_BYTES_MAX, Change, Configuration, ConfigurationError, MEMBERS_MAX, Member};
 pub use message::{
     AcknowledgedEntry, Append, AppendReply, Body, Heartbeat, HeartbeatReply, Message, Proposal,
-    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, SuspicionCleared,
+    ProposalOutcome, ReadIndexReply, Sender, SnapshotChunk, SnapshotMeta, SnapshotReply, DataLossRepaired,
     VoteReply, VoteRequest,
 };
 pub use node::Raft;
 pub use quorum::VoteTally;
-pub use recovered::{Identity, RecoveredState};
+pub use recovered_state::{Identity, RecoveredState};
 pub use status::{PeerStatus, Status};
 pub use types::{
     Boot, Checksum, DiskSpaceLevel, EntryId, HardState, Incarnation, Index, LoadId, LogBase, NodeId,

@@ -14,17 +14,18 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::RecoveredState;
+use crate::recovered_state::RecoveredState;
 use crate::types::{Checksum, EntryId, Index, LogBase, Term};
 
-/// Terms, cursors and newest entries of the log.
+/// The in-memory part of the Raft log: its terms, its last and durable indices, and a cache of the newest
+/// entries.
 #[derive(Debug)]
 pub(crate) struct Log {
-    /// The last entry that is no longer in the log.
+    /// The last compacted entry.
     base: LogBase,
     /// First index and term of each run of entries with the same term, ascending in both.
     runs: VecDeque<(Index, Term)>,
-    /// Last entry; equal to the base if the log is empty.
+    /// Last entry; equal to the compaction point if the log is empty.
     last: EntryId,
     /// Checksum of the last entry, which the next entry includes.
     last_checksum: Checksum,
@@ -54,15 +55,15 @@ impl Log {
         let runs = VecDeque::from(recovered.terms.clone());
         if last.index == base.id.index {
             assert!(last == base.id, "an empty log must end at its compaction point");
-            assert!(runs.is_empty(), "an empty log has no terms");
+            assert!(runs.is_empty(), "an empty log must not list any entry terms");
         } else {
             assert!(
                 runs.front().is_some_and(|run| run.0 == base.id.index.next()),
-                "the first term range must start right after the compaction point"
+                "the log's index-to-term map must start right after the compaction point"
             );
             assert!(
                 runs.back().is_some_and(|run| run.1 == last.term),
-                "the last term range must have the term of the last entry"
+                "the log's index-to-term map must end with the term of the last entry"
             );
         }
         assert!(
@@ -86,7 +87,7 @@ impl Log {
         }
     }
 
-    pub(crate) fn base(&self) -> LogBase {
+    pub(crate) fn compaction_point(&self) -> LogBase {
         self.base
     }
 
@@ -94,16 +95,16 @@ impl Log {
         self.last
     }
 
-    pub(crate) fn durable(&self) -> Index {
+    pub(crate) fn durable_index(&self) -> Index {
         self.durable
     }
 
     /// Index of the first entry in memory; the one after the last if there is none.
-    pub(crate) fn first_cached(&self) -> Index {
+    pub(crate) fn first_cached_index(&self) -> Index {
         self.cache.front().map_or(self.last.index.next(), Entry::index)
     }
 
-    /// Term of the entry at `index`. Known for the base and all entries after it.
+    /// Term of the entry at `index`. Known for the last compacted entry and all later entries.
     pub(crate) fn term(&self, index: Index) -> Option<Term> {
         if index > self.last.index || index < self.base.id.index {
             return None;
@@ -111,25 +112,25 @@ impl Log {
         if index == self.base.id.index {
             return Some(self.base.id.term);
         }
-        // Most lookups hit the newest run.
+        // Most lookups are for entries of the latest term.
         if let Some((first, term)) = self.runs.back()
             && *first <= index
         {
             return Some(*term);
         }
         let after = self.runs.partition_point(|(first, _)| *first <= index);
-        assert!(after > 0, "no term range contains index {index}");
+        assert!(after > 0, "no term is recorded for log index {index}");
         Some(self.runs[after - 1].1)
     }
 
-    /// Returns whether the log contains this entry, or has it as its base.
+    /// Returns whether the log contains this entry, or was compacted exactly up to it.
     pub(crate) fn contains_entry(&self, id: EntryId) -> bool {
         self.term(id.index) == Some(id.term)
     }
 
-    /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the base.
-    /// This is the last point at which this log can match a log that contains `asked`. It lets the leader skip entire
-    /// terms when backtracking (paper §5.3, end).
+    /// The last entry at or before `asked.index` whose term is not higher than `asked.term`, but not before the
+    /// compaction point. This is the last point at which this log can match a log that contains `asked`. It lets the
+    /// leader skip entire terms when backtracking (Raft paper §5.3, end).
     pub(crate) fn last_possible_match(&self, asked: EntryId) -> EntryId {
         let mut index = asked.index.min(self.last.index);
         for (first, term) in self.runs.iter().rev() {
@@ -144,9 +145,9 @@ impl Log {
         self.base.id
     }
 
-    /// Creates the next entry.
+    /// Creates the entry that follows the last log entry, without appending it.
     pub(crate) fn create_next_entry(&self, term: Term, kind: EntryKind, payload: Bytes) -> Entry {
-        Entry::seal(
+        Entry::with_checksum(
             EntryId {
                 term,
                 index: self.last.index.next(),
@@ -190,16 +191,21 @@ impl Log {
     pub(crate) fn truncate_from(&mut self, from: Index, previous: Checksum) {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} reaches the compaction point {}",
+            "log truncation at index {from} reaches the compaction point {}",
             self.base.id.index
         );
-        assert!(from <= self.last.index, "nothing to truncate at {from}");
+        assert!(
+            from <= self.last.index,
+            "truncation index {from} is beyond the end of the log"
+        );
         let kept = from.prev();
-        let term = self.term(kept).expect("the entry before a truncation exists");
+        let term = self
+            .term(kept)
+            .expect("the entry before the truncation point must be in the log");
         if let Some(known) = self.checksum(kept) {
             assert!(
                 known == previous,
-                "checksum chain mismatch in truncation at {from}"
+                "checksum mismatch in the entry before log truncation index {from}"
             );
         }
         while let Some(entry) = self.cache.back() {
@@ -280,8 +286,8 @@ impl Log {
             .max(self.base.id.index)
     }
 
-    /// Approximate last index before the newest `bytes` of the log.
-    pub(crate) fn index_before_last_bytes(&self, bytes: u64) -> Index {
+    /// Returns the approximate index after which the log contains `bytes` bytes.
+    pub(crate) fn index_retaining_bytes(&self, bytes: u64) -> Index {
         let bytes = usize::try_from(bytes).unwrap_or(usize::MAX);
         self.sizes
             .compaction_index(self.last.index, self.last.index, bytes)
@@ -354,18 +360,18 @@ impl Log {
     }
 }
 
-/// Number of size samples per `retained_bytes`. Positions between two samples are interpolated, so a compaction is
-/// accurate to about 1% of that size.
+/// Number of samples of the cumulative log size per `retained_bytes`. Sizes in between are interpolated, so a
+/// compaction is accurate to about 1% of `retained_bytes`.
 const SIZE_SAMPLES_PER_WINDOW: u64 = 128;
 
 /// Approximate size of the log up to each index.
 #[derive(Debug)]
 struct SizeSamples {
-    /// Index and size up to and including it, ascending in both. Never empty.
+    /// Samples of a log index and the cumulative size up to that index, in ascending order. Never empty.
     marks: VecDeque<(Index, u64)>,
-    /// Size up to the last entry.
+    /// Cumulative size of the log up to its last entry.
     total: u64,
-    /// Number of bytes between two samples.
+    /// Number of log bytes between two samples of the cumulative log size.
     step: u64,
 }
 
@@ -402,7 +408,8 @@ impl SizeSamples {
         while self.marks.len() > 1 && self.marks.back().is_some_and(|mark| mark.0 >= from) {
             self.marks.pop_back();
         }
-        // The size between the last sample and the truncation point is lost, which is less than one step.
+        // The bytes between the last sample and the truncation point are no longer counted. The error is less
+        // than one sampling interval.
         self.total = self.marks.back().map_or(0, |mark| mark.1);
     }
 
@@ -443,7 +450,7 @@ impl SizeSamples {
     }
 }
 
-/// Linear interpolation between two points. Returns the value of the left one if both have the same position.
+/// Linear interpolation between two points. Returns the y value of `left` if both points have the same x.
 fn interpolate(x: u64, left: (u64, u64), right: (u64, u64)) -> u64 {
     if right.0 <= left.0 || x <= left.0 {
         return left.1;

@@ -1,4 +1,4 @@
-//! Memberships and their changes: joint consensus (thesis §4.3) with learners (§4.2.1).
+//! Memberships and their changes: joint consensus (Raft thesis §4.3) with learners (§4.2.1).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -12,7 +12,7 @@ use crate::types::{Incarnation, Index, NodeId};
 pub struct Member {
     /// ID of the member.
     pub id: NodeId,
-    /// The member's incarnation. Messages from another incarnation are not from this member.
+    /// The member's incarnation (data directory ID). Messages from another incarnation are not from this member.
     pub incarnation: Incarnation,
     /// The member's peer address, as `host:port`.
     pub address: String,
@@ -46,13 +46,13 @@ pub enum Change {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ConfigurationError {
     /// The input is truncated.
-    #[error("the configuration is truncated")]
+    #[error("the membership configuration is truncated")]
     Short,
     /// The configuration was written by a newer version.
     #[error("unknown configuration format {0}")]
     Version(u8),
     /// The bytes are invalid or contain more than one configuration.
-    #[error("the configuration is malformed")]
+    #[error("the membership configuration is malformed")]
     Malformed,
 }
 
@@ -91,7 +91,7 @@ impl Configuration {
         self.members.contains_key(&id) && !self.is_voter(id)
     }
 
-    /// The incarnation of a member.
+    /// The incarnation (data directory ID) of a member.
     pub fn member_incarnation(&self, id: NodeId) -> Option<Incarnation> {
         self.members.get(&id).map(|member| member.incarnation)
     }
@@ -134,7 +134,10 @@ impl Configuration {
 
     /// A joint configuration in which the learner becomes a voter.
     pub(crate) fn with_promoted_learner(&self, learner: NodeId) -> Configuration {
-        assert!(!self.is_joint(), "a joint configuration must be left first");
+        assert!(
+            !self.is_joint(),
+            "cannot promote a learner during joint consensus"
+        );
         assert!(self.is_learner(learner), "node {learner} is not a learner");
         let mut next = self.clone();
         next.outgoing = self.voters.clone();
@@ -142,9 +145,13 @@ impl Configuration {
         next
     }
 
-    /// The configuration after a joint one. Nodes that were only outgoing voters are removed.
+    /// Returns the final configuration after joint consensus. Nodes that were only outgoing voters are
+    /// removed.
     pub(crate) fn leave_joint(&self) -> Configuration {
-        assert!(self.is_joint(), "only a joint configuration can be left");
+        assert!(
+            self.is_joint(),
+            "cannot leave joint consensus: the configuration is not joint"
+        );
         let mut next = self.clone();
         for id in &self.outgoing {
             if !self.voters.contains(id) {
@@ -217,7 +224,7 @@ impl Configuration {
         out.push(ENCODING_VERSION);
         out.extend_from_slice(&(self.members.len() as u16).to_le_bytes());
         for (id, member) in &self.members {
-            assert!(*id == member.id, "member {} is stored under ID {id}", member.id);
+            assert!(*id == member.id, "member {} is stored under the wrong node ID {id}", member.id);
             assert!(
                 member.address.len() <= ADDRESS_BYTES_MAX,
                 "the address of node {id} is too long"
@@ -323,25 +330,26 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// All memberships in the log: the one in effect at its base and all later ones.
+/// All memberships in the log: the one in effect at the compaction point and all later ones.
 ///
-/// A configuration takes effect as soon as it is appended (thesis §4.1), so the last one applies. If its entry is
-/// truncated, the previous one takes effect again (R5).
+/// A configuration takes effect as soon as it is appended (Raft thesis §4.1), so the last one applies. If its entry is
+/// truncated, the previous one takes effect again (see `Bug::R5`).
 #[derive(Clone, Debug)]
 pub(crate) struct Memberships {
-    /// Index and configuration, ascending by index. Never empty; the first one is at or before the base of the log.
+    /// Index and configuration, ascending by index. Never empty; the first one is at or before the compaction
+    /// point.
     history: Vec<(Index, Configuration)>,
 }
 
 impl Memberships {
-    /// Creates the history from the memberships found on disk. There is none at the log base if the log was never
-    /// compacted.
+    /// Creates the history from the memberships found on disk. There is no membership at the compaction point
+    /// if the log was never compacted.
     pub(crate) fn new(recovered: Vec<(Index, Configuration)>, base: Index) -> Memberships {
         let mut history = recovered;
         if history.first().is_none_or(|(index, _)| *index > base) {
             assert!(
                 base == Index(0),
-                "no membership exists at the compaction point {base}"
+                "no cluster membership is recorded at the log compaction point {base}"
             );
             history.insert(0, (base, Configuration::default()));
         }
@@ -362,7 +370,7 @@ impl Memberships {
         self.history[self.history.len() - 1].0
     }
 
-    /// The membership in effect at `index`; `None` before the base of the log.
+    /// The membership in effect at `index`; `None` before the compaction point.
     pub(crate) fn configuration_at_index(&self, index: Index) -> Option<&Configuration> {
         self.history
             .iter()
@@ -391,7 +399,7 @@ impl Memberships {
         self.history.len() != before
     }
 
-    /// Called after the log was compacted up to `base`.
+    /// Drops the memberships that are obsolete after a log compaction up to `base`.
     pub(crate) fn compact_to(&mut self, base: Index) {
         let kept = self
             .history
@@ -401,7 +409,7 @@ impl Memberships {
         self.history.drain(..kept);
     }
 
-    /// Called after the log was reset to a snapshot.
+    /// Replaces all memberships with that of the snapshot to which the log was reset.
     pub(crate) fn reset(&mut self, base: Index, configuration: Configuration) {
         self.history = vec![(base, configuration)];
     }

@@ -15,14 +15,14 @@ pub struct Message {
     /// The sender and its current state.
     pub sender: Sender,
     /// The sender's term. Pre-vote requests and granted pre-votes contain the requested term in the body instead, so
-    /// that a pre-vote never raises the receiver's term (thesis §9.6).
+    /// that a pre-vote never raises the receiver's term (Raft thesis §9.6).
     pub term: Term,
     /// The message body.
     pub body: Body,
 }
 
-/// The sender of a message. It is part of every message, so that a reply from an earlier incarnation of a node, or from
-/// before its restart, can be recognised.
+/// The sender of a message. It is part of every message, so that a reply from an earlier incarnation (data directory
+/// ID) of a node, or from before its restart, can be recognised.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Sender {
     /// Node ID.
@@ -39,7 +39,7 @@ pub struct Sender {
     pub space: DiskSpaceLevel,
 }
 
-/// Contents of messages. Each request is followed by its reply.
+/// The body of a Raft message. Each request variant is followed by its reply variant.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Body {
     /// Asks whether the receiver would vote for the sender. Does not change the receiver.
@@ -66,15 +66,15 @@ pub enum Body {
     Forward(Vec<Proposal>),
     /// Results of forwarded proposals.
     ForwardReply(Vec<ProposalOutcome>),
-    /// A follower's request for an index at which a read is linearizable (thesis §6.4).
+    /// A follower's request for an index at which a read is linearizable (Raft thesis §6.4).
     ReadIndex(Vec<ReadId>),
     /// Reply to [`Body::ReadIndex`].
     ReadIndexReply(ReadIndexReply),
-    /// Instructs the target of a leadership transfer to start an election immediately (thesis §3.10).
+    /// Instructs the target of a leadership transfer to start an election immediately (Raft thesis §3.10).
     TimeoutNow,
-    /// Clears the receiver's suspect state (possible data loss), because its log again contains everything it could
-    /// have acknowledged.
-    Cleared(SuspicionCleared),
+    /// Clears the receiver's data loss flag, because its log again contains everything it could have
+    /// acknowledged.
+    Cleared(DataLossRepaired),
 }
 
 /// A candidate's request for a vote.
@@ -98,7 +98,7 @@ pub struct VoteReply {
     pub granted: bool,
 }
 
-/// Entries of the leader's log (paper §5.3).
+/// Entries of the leader's log (Raft paper §5.3).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Append {
     /// The entry before `entries`.
@@ -120,7 +120,7 @@ pub enum AppendReply {
     /// The follower's log does not contain the entry before the appended ones.
     Rejected {
         /// `previous.index` of the rejected append, to identify it.
-        asked: Index,
+        previous_index: Index,
         /// Entry at which to probe next. The logs can match at most up to it: it is the follower's last entry, or the
         /// last one whose term is not higher than the requested one. The term is the follower's.
         hint: EntryId,
@@ -134,23 +134,23 @@ pub enum AppendReply {
 pub struct Heartbeat {
     /// The leader's commit index, limited to what this follower is known to have.
     pub commit: Index,
-    /// Strictly increasing within a term. A reply proves that the sender was still the leader when this heartbeat was
-    /// sent.
+    /// Heartbeat sequence number, strictly increasing within a term. A reply proves that the sender was still
+    /// the leader when this heartbeat was sent.
     pub round: u64,
     /// The last entry that the receiver has acknowledged to this leader, if any.
-    pub held: Option<AcknowledgedEntry>,
+    pub last_acknowledged: Option<AcknowledgedEntry>,
     /// Every member has acknowledged the log up to this index; 0 if unknown. If the receiver becomes the leader, it
     /// need not retain these entries for other members.
-    pub everywhere: Index,
+    pub min_match_index: Index,
 }
 
 /// An entry that a member has acknowledged to the leader of this term, possibly before a restart. Nothing may remove it
 /// during that term, so a member that is missing it has lost data.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct AcknowledgedEntry {
-    /// The incarnation that has acknowledged it.
+    /// Incarnation (data directory ID) of the member that acknowledged the entry.
     pub incarnation: Incarnation,
-    /// The entry; term 0 if the leader has already removed it from its log.
+    /// ID of the acknowledged entry; its term is 0 if the leader has already compacted it.
     pub entry: EntryId,
 }
 
@@ -159,7 +159,7 @@ pub struct AcknowledgedEntry {
 pub struct HeartbeatReply {
     /// Round number of the acknowledged heartbeat.
     pub round: u64,
-    /// The follower's last durable index. It restarts a replication whose last message was lost.
+    /// The follower's last durable index. The leader uses it to resume replication after a lost message.
     pub durable: Index,
 }
 
@@ -168,7 +168,7 @@ pub struct HeartbeatReply {
 pub struct SnapshotMeta {
     /// Last entry included in the snapshot.
     pub last: EntryId,
-    /// Checksum of that entry, with which the following log continues.
+    /// Checksum of the last included entry, from which the log's checksum chain continues.
     pub checksum: Checksum,
     /// The membership in effect at `last`.
     pub configuration: Configuration,
@@ -195,13 +195,13 @@ pub struct SnapshotChunk {
 /// A receiver's progress with a snapshot.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SnapshotReply {
-    /// `meta.last` of the snapshot.
+    /// Last entry of the snapshot, which identifies it.
     pub last: EntryId,
     /// The receiver has written everything before this offset and expects the chunk that starts here.
     pub next_offset: u64,
     /// Offset of the chunk being replied to. Higher than `next_offset` if an earlier chunk was lost. `None` from older
     /// versions.
-    pub asked: Option<u64>,
+    pub chunk_offset: Option<u64>,
     /// Set when the snapshot is fully installed or not needed: the log matches the leader's up to this index.
     pub installed: Option<Index>,
 }
@@ -211,7 +211,7 @@ pub struct SnapshotReply {
 pub struct Proposal {
     /// ID chosen by the proposer.
     pub id: ProposalId,
-    /// The command.
+    /// The encoded state machine command.
     pub payload: Bytes,
     /// Whether the command is accepted even if disk space is low, because it frees space or is needed to keep the
     /// cluster working.
@@ -221,7 +221,7 @@ pub struct Proposal {
 /// Result of a proposal, as far as the leader knows it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ProposalOutcome {
-    /// The proposal.
+    /// ID of the proposal.
     pub id: ProposalId,
     /// The entry, which is appended but not yet committed; or the reason for a definitive rejection.
     pub result: Result<EntryId, Refusal>,
@@ -236,13 +236,13 @@ pub struct ReadIndexReply {
     pub result: Result<Index, Refusal>,
     /// Boot number (restart counter) of the requesting node. A restarted node ignores replies to requests from before
     /// the restart.
-    pub asker: Boot,
+    pub requester_boot: Boot,
 }
 
-/// Clears a node's suspect state (possible data loss). Only valid for the two boot numbers (restart counters) given
-/// here.
+/// The leader's confirmation that a node which may have lost data has caught up. Only valid if both restart counters
+/// match the node's.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct SuspicionCleared {
+pub struct DataLossRepaired {
     /// The boot number (restart counter) at which the node detected possible data loss.
     pub suspicion: Boot,
     /// The boot number (restart counter) at which the node caught up.

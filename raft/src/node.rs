@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use rand_chacha::ChaCha8Rng;
 use rand_chacha::rand_core::SeedableRng;
 
-use crate::bugs::Bug;
+use crate::injected_bugs::Bug;
 use crate::candidate::Candidate;
 use crate::config::Config;
-use crate::core::{Core, LoadPurpose, TERM_AND_INDEX_MAX};
+use crate::core::{Core, DiskReadPurpose, TERM_AND_INDEX_MAX};
 use crate::effects::{Effects, Persist, RoleChange, RoleKind};
 use crate::error::{ConfigError, Refusal};
 use crate::follower::Follower;
@@ -17,15 +17,15 @@ use crate::input::{Input, LoadResult};
 use crate::leader::Leader;
 use crate::log::Log;
 use crate::membership::{Change, Configuration, Memberships};
-use crate::message::{Body, Message, Proposal, ReadIndexReply, SuspicionCleared, VoteReply};
+use crate::message::{Body, Message, Proposal, ReadIndexReply, DataLossRepaired, VoteReply};
 use crate::progress::ReplicationMode;
 use crate::quorum::VoteTally;
 use crate::read::{ForwardedReads, PendingRead};
-use crate::recovered::{Identity, RecoveredState};
-use crate::role::{Role, Timer};
+use crate::recovered_state::{Identity, RecoveredState};
+use crate::role::{Role, ElectionTimer};
 use crate::status::{PeerStatus, Status};
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId, NodeId, ProposalId, ReadId, Term, Token};
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// One node of a Raft group. See the crate documentation for the contract with its driver.
 #[derive(Debug)]
@@ -76,7 +76,7 @@ impl Raft {
             term: recovered.hard_state.term,
             vote: recovered.hard_state.vote,
             log,
-            writes: Writes::new(recovered.hard_state, last),
+            writes: WriteTracker::new(recovered.hard_state, last),
             memberships: Memberships::new(recovered.configurations, base),
             committed: recovered.hard_state.commit.min(last).max(recovered.applied),
             applying: recovered.applied,
@@ -86,28 +86,28 @@ impl Raft {
             apply_paused_until: 0,
             suspicion: recovered.suspicion,
             conflict: None,
-            clearing: None,
+            clear_suspicion_write: None,
             acknowledged: (Term(0), Index(0)),
             space: DiskSpaceLevel::Ample,
             snapshot: recovered.snapshot,
-            making: None,
+            pending_snapshot: None,
             receiving: None,
-            cutting: None,
+            pending_compaction: None,
             boots: BTreeMap::new(),
-            put_off: None,
+            deferred_compaction: None,
             keep_bytes_max: u64::MAX,
-            everywhere: Index(0),
+            min_match_index: Index(0),
             loads: BTreeMap::new(),
             next_load: LoadId(1),
             forwards: Vec::new(),
-            asked: ForwardedReads::default(),
+            forwarded_reads: ForwardedReads::default(),
             out: Effects::default(),
-            draft: Persist::default(),
+            next_write: Persist::default(),
             is_dirty: true,
         };
         let role = Role::Follower(Follower {
             leader: None,
-            timer: Timer::new(0),
+            timer: ElectionTimer::new(0),
         });
         let reported = RoleChange {
             term: Term(0),
@@ -121,7 +121,7 @@ impl Raft {
         Ok(raft)
     }
 
-    /// Disables startup safeguards if a test has enabled the corresponding bug.
+    /// Disables startup safeguards if a test has injected the bug that they prevent.
     fn apply_injected_bugs(&mut self, base: Index) {
         if self.core.is_bug_injected(Bug::R16) {
             self.core.applying = base;
@@ -146,8 +146,8 @@ impl Raft {
             Input::Persisted(token) => self.on_persisted(token),
             Input::Applied(index) => self.core.on_applied(index),
             Input::Compact(index) => self.on_compact(index),
-            Input::Loaded { id, result } => self.on_loaded(id, result),
-            Input::SnapshotMade(meta) => self.core.on_snapshot_created(meta),
+            Input::Loaded { id, result } => self.on_disk_read_completed(id, result),
+            Input::SnapshotCreated(meta) => self.core.on_snapshot_created(meta),
             Input::Installed(meta) => self.on_snapshot_installed(&meta),
             Input::SnapshotRefused(meta) => self.core.on_snapshot_rejected(&meta),
             Input::Unreachable(id) => self.on_unreachable(id),
@@ -165,22 +165,22 @@ impl Raft {
     pub fn take_effects(&mut self) -> Effects {
         if self.core.is_dirty {
             self.core.is_dirty = false;
-            self.finish_step_batch();
+            self.finish_input_batch();
         }
         std::mem::take(&mut self.core.out)
     }
 
     /// True while this node leads other members and has uncommitted entries. During that time the driver may delay
     /// additional proposals, so that they share one write and one message.
-    pub fn is_committing(&self) -> bool {
+    pub fn has_uncommitted_entries(&self) -> bool {
         match &self.role {
             Role::Leader(leader) => !leader.peers.is_empty() && leader.uncommitted_bytes() > 0,
             Role::Follower(_) | Role::Candidate(_) => false,
         }
     }
 
-    /// The membership that was in effect at `index`, which must not be before the base of the log. A snapshot that ends
-    /// at `index` must contain this membership.
+    /// The membership that was in effect at `index`, which must not be before the compaction point. A
+    /// snapshot that ends at `index` must contain this membership.
     pub fn configuration_at(&self, index: Index) -> Option<&Configuration> {
         self.core.memberships.configuration_at_index(index)
     }
@@ -193,9 +193,9 @@ impl Raft {
             term: core.term,
             role: now.role,
             leader: now.leader,
-            base: core.log.base().id.index,
+            base: core.log.compaction_point().id.index,
             last: core.log.last().index,
-            durable: core.log.durable(),
+            durable: core.log.durable_index(),
             committed: core.committed,
             applied: core.applied,
             suspicion: core.suspicion,
@@ -228,14 +228,14 @@ impl Raft {
 
     fn on_tick(&mut self) {
         self.core.now += 1;
-        self.core.tick_reads();
+        self.core.retry_or_expire_reads();
         // A compaction may have been deferred because members still needed the entries. Retry it here, since the
         // driver's next compaction request may come much later.
         if self
             .core
             .now
             .is_multiple_of(u64::from(self.core.config.election_ticks))
-            && let Some(index) = self.core.put_off
+            && let Some(index) = self.core.deferred_compaction
         {
             self.on_compact(index);
         }
@@ -275,8 +275,8 @@ impl Raft {
         let Role::Candidate(candidate) = &self.role else {
             return;
         };
-        match (candidate.tally_votes(&self.core), candidate.is_pre) {
-            (VoteTally::Open, _) => {}
+        match (candidate.tally_votes(&self.core), candidate.is_pre_vote) {
+            (VoteTally::Pending, _) => {}
             (VoteTally::Lost, _) => self.become_follower(self.core.term, None),
             (VoteTally::Won, true) => self.campaign(false),
             (VoteTally::Won, false) => {
@@ -326,7 +326,7 @@ impl Raft {
     // --- messages -----------------------------------------------------------------------------
 
     fn on_message(&mut self, message: Message) {
-        if self.is_ignored(&message) {
+        if self.should_drop_message(&message) {
             return;
         }
         self.record_sender(&message);
@@ -336,7 +336,7 @@ impl Raft {
     }
 
     /// True for messages that must have no effect at all, not even on the term.
-    fn is_ignored(&self, message: &Message) -> bool {
+    fn should_drop_message(&self, message: &Message) -> bool {
         let sender = &message.sender;
         if sender.id == self.core.id() || sender.id == NodeId(0) || message.term.0 > TERM_AND_INDEX_MAX {
             return true;
@@ -352,7 +352,7 @@ impl Raft {
         let is_reply = is_reply(&message.body);
         match self.core.configuration().member_incarnation(sender.id) {
             // An unknown sender may have been added by an entry that this node does not have yet. So messages from
-            // leaders and candidates are accepted (thesis §4.1). Replies and client requests are not.
+            // leaders and candidates are accepted (Raft thesis §4.1). Replies and client requests are not.
             None => is_reply || is_client_request(&message.body),
             // A member with another incarnation has lost its disk, and with it the votes and entries it had
             // acknowledged. So its replies must not count.
@@ -397,14 +397,15 @@ impl Raft {
         }
     }
 
-    /// Applies the term rules (paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
+    /// Applies the term rules (Raft paper §5.1), with the exceptions for pre-vote and check-quorum. Returns true if
     /// processing of the message should continue.
     fn apply_term_rules(&mut self, message: &Message) -> bool {
         let from = message.sender.id;
         if message.term > self.core.term {
             return match &message.body {
                 Body::PreVote(_) => true,
-                // The higher term is ignored, too. Otherwise a node that cannot reach the leader would disrupt it.
+                // Ignore the request and its higher term. Otherwise a node that cannot reach the leader would
+                // disrupt the cluster.
                 Body::Vote(request) if !request.transfer && self.has_live_leader() => false,
                 body => {
                     let leader = is_from_leader(body).then_some(from);
@@ -479,12 +480,12 @@ impl Raft {
             Body::SnapshotReply(reply) => {
                 self.run_if_leader(|leader, core| leader.on_snapshot_reply(core, from, reply));
             }
-            Body::Forward(proposals) => self.on_forward(from, proposals),
+            Body::Forward(proposals) => self.on_forwarded_proposals(from, proposals),
             Body::ForwardReply(outcomes) => self.core.out.outcomes.extend(outcomes),
             Body::ReadIndex(ids) => self.on_forwarded_reads(from, sender.boot, ids),
             Body::ReadIndexReply(reply) => self.core.on_read_index_reply(reply),
             Body::TimeoutNow => self.on_timeout_now(from),
-            Body::Cleared(cleared) => self.on_suspicion_cleared(from, cleared),
+            Body::Cleared(cleared) => self.on_data_loss_repaired(from, cleared),
         }
     }
 
@@ -492,7 +493,7 @@ impl Raft {
     /// leader.
     fn accept_leader(&mut self, from: NodeId) -> bool {
         match &mut self.role {
-            // One term cannot have two leaders (paper §5.2), so this node or the sender is faulty.
+            // One term cannot have two leaders (Raft paper §5.2), so this node or the sender is faulty.
             Role::Leader(_) => false,
             Role::Follower(follower) if follower.leader.is_some_and(|leader| leader != from) => false,
             Role::Follower(follower) => {
@@ -521,7 +522,7 @@ impl Raft {
         self.count_votes();
     }
 
-    fn on_forward(&mut self, from: NodeId, proposals: Vec<Proposal>) {
+    fn on_forwarded_proposals(&mut self, from: NodeId, proposals: Vec<Proposal>) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => role.propose(&mut self.core, proposals, Some(from)),
@@ -539,7 +540,7 @@ impl Raft {
                 let reply = ReadIndexReply {
                     ids,
                     result: Err(not_leader_rejection(leader)),
-                    asker: boot,
+                    requester_boot: boot,
                 };
                 self.core.send(from, Body::ReadIndexReply(reply));
             }
@@ -552,15 +553,15 @@ impl Raft {
         }
     }
 
-    /// Handles the leader's confirmation that this node again has everything it may have acknowledged. The node stops
-    /// being suspect once this is persisted locally.
-    fn on_suspicion_cleared(&mut self, from: NodeId, cleared: SuspicionCleared) {
+    /// Handles the leader's confirmation that this node has recovered all entries that it may have
+    /// acknowledged. The node counts towards quorums again once it has persisted the confirmation.
+    fn on_data_loss_repaired(&mut self, from: NodeId, cleared: DataLossRepaired) {
         let is_meant = self.leader() == Some(from)
             && self.core.suspicion == Some(cleared.suspicion)
             && cleared.boot == self.core.identity.boot;
-        if is_meant && self.core.clearing.is_none() {
-            self.core.clearing = Some(self.core.writes.next_token());
-            self.core.draft.clear_suspicion = true;
+        if is_meant && self.core.clear_suspicion_write.is_none() {
+            self.core.clear_suspicion_write = Some(self.core.writes.next_token());
+            self.core.next_write.clear_suspicion = true;
         }
     }
 
@@ -605,16 +606,18 @@ impl Raft {
         let has_leader = self.leader().is_some();
         for id in ids {
             match &mut self.role {
-                Role::Leader(leader) => leader.queue_read(&mut self.core, PendingRead { asker: None, id }),
-                // If committed data of this node differs from the leader's, an index of that leader says nothing
-                // about the local log.
+                Role::Leader(leader) => {
+                    leader.queue_read(&mut self.core, PendingRead { requester: None, id })
+                }
+                // If this node's committed entries conflict with the leader's, the leader's read index is not
+                // valid for the local log.
                 _ if !has_leader || self.core.conflict.is_some() => {
                     self.core.emit_read_outcome(id, Err(Refusal::NoLeader));
                 }
-                _ if self.core.asked.count() >= self.core.config.readers_max => {
+                _ if self.core.forwarded_reads.count() >= self.core.config.readers_max => {
                     self.core.emit_read_outcome(id, Err(Refusal::Overloaded));
                 }
-                _ => self.core.asked.add(id, self.core.now),
+                _ => self.core.forwarded_reads.add(id, self.core.now),
             }
         }
     }
@@ -622,7 +625,7 @@ impl Raft {
     // --- disk, state machine and network ------------------------------------------------------
 
     fn on_persisted(&mut self, token: Token) {
-        if let Some(index) = self.core.writes.confirm(token) {
+        if let Some(index) = self.core.writes.mark_persisted(token) {
             let index = if self.core.is_bug_injected(Bug::R13) {
                 index.min(self.core.log.last().index)
             } else {
@@ -632,10 +635,10 @@ impl Raft {
         }
         if self
             .core
-            .clearing
+            .clear_suspicion_write
             .is_some_and(|token| self.core.writes.is_durable(token))
         {
-            self.core.clearing = None;
+            self.core.clear_suspicion_write = None;
             self.core.suspicion = None;
         }
         self.core.advance_install();
@@ -652,24 +655,24 @@ impl Raft {
     fn on_compact(&mut self, index: Index) {
         let limit = match &mut self.role {
             Role::Leader(leader) => {
-                self.core.everywhere = leader.min_match_index(&self.core);
+                self.core.min_match_index = leader.min_match_index(&self.core);
                 leader.compaction_limit(&self.core, index)
             }
             _ => index,
         };
-        self.core.put_off = (limit < index).then_some(index);
+        self.core.deferred_compaction = (limit < index).then_some(index);
         self.core.compact(limit);
     }
 
-    fn on_loaded(&mut self, id: LoadId, result: LoadResult) {
+    fn on_disk_read_completed(&mut self, id: LoadId, result: LoadResult) {
         match self.core.loads.remove(&id) {
             None => {}
-            Some(LoadPurpose::Apply) => self.core.on_apply_loaded(id, result),
-            Some(LoadPurpose::Cut) => self.core.on_compaction_entry_loaded(id, &result),
-            Some(LoadPurpose::Peer(peer)) => {
+            Some(DiskReadPurpose::Apply) => self.core.on_entries_to_apply_loaded(id, result),
+            Some(DiskReadPurpose::Compaction) => self.core.on_compaction_entry_loaded(id, &result),
+            Some(DiskReadPurpose::Peer(peer)) => {
                 self.run_if_leader(|leader, core| leader.on_entries_loaded(core, peer, id, result));
             }
-            Some(LoadPurpose::Chunk(peer)) => {
+            Some(DiskReadPurpose::Chunk(peer)) => {
                 self.run_if_leader(|leader, core| leader.on_chunk_loaded(core, peer, id, result));
             }
         }
@@ -698,8 +701,9 @@ impl Raft {
 
     // --- end of a step batch ------------------------------------------------------------------
 
-    /// Completes the effects of all inputs since the last call of [`Raft::take_effects`].
-    fn finish_step_batch(&mut self) {
+    /// Assembles the messages and disk writes that result from all inputs since the last call of
+    /// [`Raft::take_effects`].
+    fn finish_input_batch(&mut self) {
         let leader = self.leader();
         match &mut self.role {
             Role::Leader(role) => {
@@ -707,7 +711,7 @@ impl Raft {
                 if !forwards.is_empty() {
                     role.propose(&mut self.core, forwards, None);
                 }
-                role.finish_step_batch(&mut self.core);
+                role.finish_input_batch(&mut self.core);
                 if role.must_step_down() {
                     role.transfer_on_removal(&mut self.core);
                     self.become_follower(self.core.term, None);
@@ -728,7 +732,7 @@ impl Raft {
     fn current_role(&self) -> RoleChange {
         let role = match &self.role {
             Role::Leader(_) => RoleKind::Leader,
-            Role::Candidate(candidate) if candidate.is_pre => RoleKind::PreCandidate,
+            Role::Candidate(candidate) if candidate.is_pre_vote => RoleKind::PreCandidate,
             Role::Candidate(_) => RoleKind::Candidate,
             Role::Follower(_) if self.core.is_voter() => RoleKind::Follower,
             Role::Follower(_) => RoleKind::Learner,
@@ -745,17 +749,17 @@ fn not_leader_rejection(leader: Option<NodeId>) -> Refusal {
     leader.map_or(Refusal::NoLeader, Refusal::NotLeader)
 }
 
-/// Messages that only the leader of a term sends to its followers.
+/// Returns whether only a leader sends this kind of message.
 fn is_from_leader(body: &Body) -> bool {
     matches!(body, Body::Append(_) | Body::Heartbeat(_) | Body::Snapshot(_))
 }
 
-/// Requests of a candidate.
+/// Returns whether the message is a vote or pre-vote request.
 fn is_from_candidate(body: &Body) -> bool {
     matches!(body, Body::PreVote(_) | Body::Vote(_))
 }
 
-/// Replies that the receiver counts as votes or as replicas of entries.
+/// Returns whether the message is a reply that counts as a vote or an acknowledgement.
 fn is_reply(body: &Body) -> bool {
     matches!(
         body,
@@ -767,7 +771,7 @@ fn is_reply(body: &Body) -> bool {
     )
 }
 
-/// Requests that only members may send to a leader.
+/// Returns whether the message is a forwarded client request, which only members may send.
 fn is_client_request(body: &Body) -> bool {
     matches!(body, Body::Forward(_) | Body::ReadIndex(_))
 }

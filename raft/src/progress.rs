@@ -2,18 +2,18 @@
 
 use crate::inflight::Inflight;
 use crate::message::Sender;
-use crate::send::OutgoingSnapshot;
+use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{Boot, DiskSpaceLevel, Index, LoadId};
 
 /// Replication state of a peer.
 #[derive(Debug)]
 pub(crate) struct Progress {
     /// The peer's log durably matches the leader's up to this index. It is reset to 0 when the peer becomes suspect
-    /// (may have lost data), and does not count while the peer is suspect ([`Progress::counted_match_index`]).
+    /// (may have lost data), and does not count while the peer is suspect ([`Progress::quorum_match_index`]).
     pub(crate) matched: Index,
     /// Index up to which the peer acknowledged this leader's log before its last restart. It counts again after the
     /// restarted peer has confirmed it.
-    pub(crate) promised: Index,
+    pub(crate) matched_before_restart: Index,
     /// Index of the next entry to send: a guess while probing, ahead of the acknowledgements while replicating. matched
     /// < next <= last + 1.
     pub(crate) next: Index,
@@ -21,14 +21,14 @@ pub(crate) struct Progress {
     /// Unacknowledged appends with entries. Empty unless replicating.
     pub(crate) inflight: Inflight,
     /// Highest commit index sent to the peer.
-    pub(crate) commit_told: Index,
+    pub(crate) sent_commit: Index,
     /// Set while entries for the peer are being read from disk.
     pub(crate) load: Option<LoadId>,
 
     /// Tick of the last reply in this term.
-    pub(crate) heard_at: u64,
+    pub(crate) last_reply_at: u64,
     /// Highest heartbeat round that the peer has acknowledged in this term.
-    pub(crate) echoed: u64,
+    pub(crate) acked_round: u64,
     /// The last heartbeat round before the latest append. If the peer acknowledges a later heartbeat while the append
     /// is still in flight, the append or its reply may be lost.
     pub(crate) sent_round: u64,
@@ -38,14 +38,14 @@ pub(crate) struct Progress {
     /// The peer's highest boot number (restart counter) seen so far; 0 before the first message.
     pub(crate) boot: Boot,
     /// Set while the peer reports that it may have lost acknowledged entries.
-    pub(crate) suspect: Option<SuspectPeerState>,
+    pub(crate) suspect: Option<PeerDataLoss>,
     /// Free space on the peer's disk, according to its last message.
     pub(crate) space: DiskSpaceLevel,
-    /// Catch-up round of a learner.
+    /// Progress of a learner in catching up with the leader's log.
     pub(crate) round: CatchUpRound,
 }
 
-/// How entries are sent to a peer (thesis §10.2.2; the states are named as in etcd-io/raft).
+/// How entries are sent to a peer (Raft thesis §10.2.2; the states are named as in etcd-io/raft).
 #[derive(Debug)]
 pub(crate) enum ReplicationMode {
     /// The match index is unknown. One append is sent at a time.
@@ -62,10 +62,12 @@ pub(crate) enum ReplicationMode {
     Snapshot(Box<OutgoingSnapshot>),
 }
 
-/// A peer that does not count towards a quorum until its log again contains everything it could have acknowledged.
+/// A peer that may have lost data. It does not count towards a quorum until its log again contains everything it could
+/// have acknowledged.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct SuspectPeerState {
-    /// The boot number (restart counter) at which the peer detected possible data loss. Identifies this suspect period.
+pub(crate) struct PeerDataLoss {
+    /// The boot number (restart counter) at which the peer detected possible data loss. Distinguishes one loss from the
+    /// next.
     pub(crate) since: Boot,
     /// The peer counts towards quorums again when its log is durable up to this index. It is the leader's last index at
     /// the time when the leader committed its no-op or learned of the peer's possible data loss, whichever was later.
@@ -73,25 +75,25 @@ pub(crate) struct SuspectPeerState {
     pub(crate) target: Option<Index>,
 }
 
-/// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in correct
-/// operation (R44, R53).
+/// Deliberate bugs: whether to keep relying on a peer's earlier acknowledgements. Both must be false in
+/// correct operation (see `Bug::R44`, `Bug::R53`).
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct StaleAckBugs {
+pub(crate) struct InjectedStaleAckBugs {
     /// Keep relying on acknowledgements after the peer has restarted.
     pub(crate) in_restarts: bool,
     /// Keep relying on acknowledgements after the peer has reported possible data loss.
     pub(crate) in_suspects: bool,
 }
 
-/// A learner catches up in rounds (thesis §4.2.1). When a round takes less than an election timeout, the learner may
-/// become a voter, because the next round would be even shorter.
+/// A learner catches up in rounds (Raft thesis §4.2.1). When a round takes less than an election timeout, the learner
+/// may become a voter, because the next round would be even shorter.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CatchUpRound {
-    /// The leader's last index at the start of the round.
+    /// The leader's last index at the start of the learner's catch-up round.
     pub(crate) target: Index,
-    /// Tick at which the round began.
+    /// Tick at which the learner's catch-up round began.
     pub(crate) started: u64,
-    /// Whether the target was reached in time.
+    /// Whether the learner reached `target` within an election timeout.
     pub(crate) is_done: bool,
 }
 
@@ -100,17 +102,17 @@ impl Progress {
     pub(crate) fn new(last: Index, boot: Boot, now: u64) -> Progress {
         Progress {
             matched: Index(0),
-            promised: Index(0),
+            matched_before_restart: Index(0),
             next: last.next(),
             mode: ReplicationMode::Probe {
                 is_waiting: false,
                 is_retry: false,
             },
             inflight: Inflight::default(),
-            commit_told: Index(0),
+            sent_commit: Index(0),
             load: None,
-            heard_at: now,
-            echoed: 0,
+            last_reply_at: now,
+            acked_round: 0,
             sent_round: 0,
             sent_at: now,
             boot,
@@ -124,8 +126,8 @@ impl Progress {
         }
     }
 
-    /// Index that counts towards a quorum.
-    pub(crate) fn counted_match_index(&self) -> Index {
+    /// The match index that counts towards the commit quorum; 0 while the peer may have lost data.
+    pub(crate) fn quorum_match_index(&self) -> Index {
         if self.suspect.is_some() {
             Index(0)
         } else {
@@ -133,17 +135,21 @@ impl Progress {
         }
     }
 
-    /// Heartbeat round that counts towards a read quorum.
-    pub(crate) fn counted_heartbeat_round(&self) -> u64 {
-        if self.suspect.is_some() { 0 } else { self.echoed }
+    /// The last heartbeat that the peer acknowledged, as counted towards a ReadIndex quorum.
+    pub(crate) fn acked_round_for_quorum(&self) -> u64 {
+        if self.suspect.is_some() {
+            0
+        } else {
+            self.acked_round
+        }
     }
 
     pub(crate) fn is_active(&self, now: u64, election_ticks: u32) -> bool {
-        now.saturating_sub(self.heard_at) <= u64::from(election_ticks)
+        now.saturating_sub(self.last_reply_at) <= u64::from(election_ticks)
     }
 
     /// Records the sender information of a message. Returns true if the peer has become suspect (may have lost data).
-    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: StaleAckBugs) -> bool {
+    pub(crate) fn record_sender_state(&mut self, sender: &Sender, belief: InjectedStaleAckBugs) -> bool {
         self.space = sender.space;
         if sender.boot > self.boot {
             // The peer has restarted: in-flight messages are lost, and possibly data as well. For a peer seen for the
@@ -151,7 +157,7 @@ impl Progress {
             let is_restart = self.boot > Boot(0);
             self.boot = sender.boot;
             if is_restart {
-                self.require_reconfirmation(belief.in_restarts);
+                self.invalidate_match_index(belief.in_restarts);
             }
         }
         let known = self.suspect.map(|suspect| suspect.since);
@@ -160,29 +166,29 @@ impl Progress {
         }
         self.suspect = sender
             .suspicion
-            .map(|since| SuspectPeerState { since, target: None });
+            .map(|since| PeerDataLoss { since, target: None });
         if self.suspect.is_none() {
             return false;
         }
         // The peer may have lost any of the entries it has acknowledged. Replies from before its restart are ignored
         // from now on, so `matched` only advances on new acknowledgements.
-        self.require_reconfirmation(belief.in_suspects);
+        self.invalidate_match_index(belief.in_suspects);
         true
     }
 
-    /// Requests a new confirmation of everything that the peer has acknowledged, beginning at the end.
-    fn require_reconfirmation(&mut self, keep_match: bool) {
+    /// Makes the peer acknowledge its log again, by probing backwards from the last acknowledged entry.
+    fn invalidate_match_index(&mut self, keep_match: bool) {
         self.round.is_done = false;
         if self.matched > Index(0) && !keep_match {
-            self.promised = self.promised.max(self.matched);
+            self.matched_before_restart = self.matched_before_restart.max(self.matched);
             self.next = self.matched.next();
             self.matched = Index(0);
         }
         self.restart_replication();
     }
 
-    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet, the
-    /// current guess is kept, since a rejection will correct it.
+    /// Discards all in-flight messages and resumes after the last confirmed entry. If none is confirmed yet,
+    /// `next` is kept, since a rejection will correct it.
     pub(crate) fn restart_replication(&mut self) {
         let next = if self.matched == Index(0) {
             self.next
@@ -192,7 +198,7 @@ impl Progress {
         self.become_probe(next);
     }
 
-    /// Begins to probe at `next`.
+    /// Switches to probe mode, starting at index `next`.
     pub(crate) fn become_probe(&mut self, next: Index) {
         self.mode = ReplicationMode::Probe {
             is_waiting: false,

@@ -1,4 +1,4 @@
-//! Majorities in one set of voters, or in both sets of a joint configuration (thesis §4.3).
+//! Majorities in one set of voters, or in both sets of a joint configuration (Raft thesis §4.3).
 //!
 //! These functions run for every acknowledgement, so they do not allocate. Sets of voters are small.
 
@@ -15,7 +15,7 @@ pub enum VoteTally {
     /// So many voters have rejected the candidate that a quorum is impossible.
     Lost,
     /// The election is undecided.
-    Open,
+    Pending,
 }
 
 /// The smallest number that is more than half of `count`.
@@ -55,13 +55,13 @@ impl Configuration {
         }
     }
 
-    /// Counts the votes. `None` stands for a voter that has not replied.
+    /// Counts the votes. `None` represents a voter that has not replied.
     pub fn tally(&self, vote: impl Fn(NodeId) -> Option<bool>) -> VoteTally {
         if self.has_quorum(|id| vote(id) == Some(true)) {
             return VoteTally::Won;
         }
         if self.has_quorum(|id| vote(id) != Some(false)) {
-            VoteTally::Open
+            VoteTally::Pending
         } else {
             VoteTally::Lost
         }

@@ -1,17 +1,17 @@
-//! Decides which entries to send to each peer (paper §5.3, thesis §10.2).
+//! Decides which entries to send to each peer (Raft paper §5.3, thesis §10.2).
 //!
-//! This runs once at the end of a step batch, so that all its proposals share their messages. A peer is probed until
-//! its match index is known. Then entries are pipelined, within a window. A peer that needs entries no longer in the
-//! log gets a snapshot.
+//! This runs once at the end of a batch of inputs, so that all its proposals share their messages. A peer is
+//! probed until its match index is known. Then entries are pipelined, within a window. A peer that needs
+//! entries no longer in the log gets a snapshot.
 
-use crate::core::{Core, LoadPurpose};
+use crate::core::{Core, DiskReadPurpose};
 use crate::effects::LoadTarget;
 use crate::entry::Entry;
 use crate::input::LoadResult;
 use crate::leader::Leader;
 use crate::message::{Append, Body, HeartbeatReply};
 use crate::progress::{Progress, ReplicationMode};
-use crate::send::OutgoingSnapshot;
+use crate::snapshot_send::OutgoingSnapshot;
 use crate::types::{DiskSpaceLevel, EntryId, Index, LoadId, NodeId};
 
 /// Maximum size of the entries in an append to a member whose disk is nearly full; the member enforces it as well.
@@ -22,7 +22,7 @@ pub(crate) const LOW_SPACE_BATCH_BYTES_MAX: usize = 64 << 10;
 enum ReplicationStep {
     /// Send nothing until the peer replies.
     Wait,
-    /// Send at most the commit index.
+    /// There are no entries to send; only announce the commit index if it has advanced.
     Idle,
     /// A probe that checks whether the logs match before `next`.
     Probe,
@@ -60,8 +60,9 @@ impl Leader {
                     if !matches!(peer.mode, ReplicationMode::Snapshot(_)) {
                         peer.inflight.clear();
                         peer.load = None;
-                        peer.mode =
-                            ReplicationMode::Snapshot(OutgoingSnapshot::boxed(core.config.election_ticks));
+                        peer.mode = ReplicationMode::Snapshot(OutgoingSnapshot::new_boxed(
+                            core.config.election_ticks,
+                        ));
                     }
                     return self.send_snapshot(core, id);
                 }
@@ -69,7 +70,8 @@ impl Leader {
         }
     }
 
-    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost (R14).
+    /// Handles a heartbeat reply. Anything sent before that heartbeat and still unacknowledged may be lost
+    /// (see `Bug::R14`).
     ///
     /// A slow disk looks the same: the peer has received the entries and is waiting for the sync. So the entries are
     /// not resent immediately. An empty append is sent instead, which the peer rejects if it is missing the entries, or
@@ -108,7 +110,7 @@ impl Leader {
             ReplicationMode::Snapshot(_) => return,
             ReplicationMode::Probe { .. } | ReplicationMode::Replicate => {}
         }
-        let meets_at = if hint.index < core.log.base().id.index {
+        let meets_at = if hint.index < core.log.compaction_point().id.index {
             hint.index
         } else {
             core.log.last_possible_match(hint).index
@@ -116,7 +118,7 @@ impl Leader {
         peer.become_probe(meets_at.next().min(asked));
     }
 
-    /// Handles a possible message loss: no in-flight message to the peer is relied on.
+    /// Handles a possible message loss by treating all in-flight messages to the peer as lost.
     pub(crate) fn on_unreachable(&mut self, id: NodeId) {
         let Some(peer) = self.peers.get_mut(&id) else {
             return;
@@ -128,7 +130,7 @@ impl Leader {
         }
     }
 
-    /// Handles entries that were read for a peer.
+    /// Handles entries that were loaded from disk to be sent to a peer.
     pub(crate) fn on_entries_loaded(
         &mut self,
         core: &mut Core,
@@ -192,8 +194,8 @@ fn next_step(peer: &Progress, core: &Core) -> ReplicationStep {
     }
 }
 
-/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after each
-/// heartbeat, and a large entry would be sent ten times a second in vain.
+/// Returns whether the peer's disk has enough space for the entry. Otherwise the peer would reject it after
+/// each heartbeat, and a large entry would be sent ten times a second only to be rejected.
 fn peer_has_space_for(peer: &Progress, entry: &Entry) -> bool {
     match peer.space {
         DiskSpaceLevel::Ample => true,
@@ -220,18 +222,21 @@ fn send_entries(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) ->
         send_pipelined_entries(core, id, peer, entries, round);
         return true;
     }
-    let stop = core.log.first_cached().min(end);
+    let stop = core.log.first_cached_index().min(end);
     let what = LoadTarget::Entries {
         range: peer.next..stop,
         bytes_max,
     };
-    peer.load = Some(core.request_disk_read(LoadPurpose::Peer(id), what));
+    peer.load = Some(core.request_disk_read(DiskReadPurpose::Peer(id), what));
     false
 }
 
 /// Sends entries from `next` on to a peer in replicate mode.
 fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
-    let last = entries.last().map(Entry::index).expect("a batch has an entry");
+    let last = entries
+        .last()
+        .map(Entry::index)
+        .expect("an append batch must not be empty");
     let bytes = entries.iter().map(Entry::size_bytes).sum();
     send_append(core, id, peer, entries, round);
     peer.next = last.next();
@@ -240,9 +245,12 @@ fn send_pipelined_entries(core: &mut Core, id: NodeId, peer: &mut Progress, entr
 
 fn send_append(core: &mut Core, id: NodeId, peer: &mut Progress, entries: Vec<Entry>, round: u64) {
     let index = peer.next.prev();
-    let term = core.log.term(index).expect("the entry before an append is known");
+    let term = core
+        .log
+        .term(index)
+        .expect("the term of the entry before an append must be known");
     let commit = core.committed;
-    peer.commit_told = commit;
+    peer.sent_commit = commit;
     peer.sent_round = round;
     peer.sent_at = core.now;
     core.send(
@@ -263,7 +271,7 @@ fn send_empty_append(core: &mut Core, id: NodeId, peer: &mut Progress, round: u6
 
 /// Announces the commit index immediately, because followers serve new data as soon as they know that it is committed.
 fn announce_commit(core: &mut Core, id: NodeId, peer: &mut Progress, round: u64) {
-    if matches!(peer.mode, ReplicationMode::Replicate) && peer.commit_told < core.committed {
+    if matches!(peer.mode, ReplicationMode::Replicate) && peer.sent_commit < core.committed {
         send_empty_append(core, id, peer, round);
     }
 }

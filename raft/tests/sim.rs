@@ -7,8 +7,8 @@
 //! SIM_SEED=17 SIM_TRACE=1 cargo test -p raft --test sim single_seed   one seed, every event on stderr
 //! SIM_SEEDS=100000 SIM_STEPS=5000 cargo test -p raft --test sim random_seeds -- --nocapture
 //!                                                                  a long run over fresh seeds
-//! SIM_FAILURES=10 ...                                              goes on until so many seeds have failed
-//! cargo test -p raft --test sim --features seeded-bugs injected    the simulator finds its seeded bugs
+//! SIM_FAILURES=10 ...                                              continues until this many seeds have failed
+//! cargo test -p raft --test sim --features seeded-bugs injected    the simulator finds its injected bugs
 //! ```
 //!
 //! A *step* is a delivered message, a disk completion, a client operation or a fault; idle ticks do not count. A batch
@@ -19,33 +19,33 @@ mod sim {
     pub(crate) mod bug;
     pub(crate) mod counters;
     pub(crate) mod disk;
-    mod drive;
+    mod driver;
     mod faults;
     mod heal;
     pub(crate) mod invariants;
-    mod machine;
     mod network;
     mod node;
     mod oracle;
     mod plan;
     pub(crate) mod rng;
+    mod state_machine;
     mod workload;
     pub(crate) mod world;
 }
 
-use sim::batch::{self, Batch, env_number};
+use sim::batch::{self, SeedBatch, env_number};
 use sim::world::SimOptions;
 
-/// Number of steps per seed before the healing phase.
+/// Number of simulation steps per seed before fault injection stops.
 const STEPS_PER_SEED: u64 = 5_000;
 
-/// Number of seeds that are the same in every CI run, and (below) of seeds that differ in each run.
+/// Number of seeds that are the same in every CI run.
 const FIXED_SEEDS: u64 = 2_000;
 const RANDOM_SEED_COUNT: u64 = 600;
 
 #[test]
 fn invariants_hold_for_fixed_seeds() {
-    let batch = Batch {
+    let batch = SeedBatch {
         first: 0,
         seeds: FIXED_SEEDS,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),
@@ -58,7 +58,7 @@ fn invariants_hold_for_random_seeds() {
     let since_epoch = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     let first = since_epoch.expect("a clock after 1970").as_nanos() as u64;
     let seeds = env_number("SIM_SEEDS").unwrap_or(RANDOM_SEED_COUNT);
-    let batch = Batch {
+    let batch = SeedBatch {
         first,
         seeds,
         steps: env_number("SIM_STEPS").unwrap_or(STEPS_PER_SEED),
@@ -103,7 +103,7 @@ fn injected_driver_bugs_are_detected() {
     }
 }
 
-/// Each bug injected into the core is detected within the fixed seeds of CI.
+/// Each bug injected into the Raft core is detected within the fixed seeds of CI.
 #[cfg(feature = "seeded-bugs")]
 #[test]
 fn injected_core_bugs_are_detected() {

@@ -22,15 +22,15 @@ const RESPONSES_BYTES_MAX: usize = 4 << 20;
 const CLIENT_CACHE_KINDS: [&str; 2] = ["cacheData", "snapshotData"];
 
 impl Client {
-    /// Returns whether the query applies to this client. SDKs also have connections for naming, which they label as
-    /// such.
-    fn is_config_client_at(&self, ip: &str) -> bool {
+    /// Returns whether this is a config client at the queried address. SDKs also have connections for naming,
+    /// which they label as such.
+    fn is_config_client_with_ip(&self, ip: &str) -> bool {
         let is_there = address::same_host(&self.setup.client_ip, ip)
             || address::parse_ip(ip) == Some(self.remote.ip().to_canonical());
         is_there && self.setup.label("module").is_none_or(|module| module != "naming")
     }
 
-    async fn config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
+    async fn query_config_metrics(&self, asked: &ClientMetricsRequest) -> Option<Vec<u8>> {
         let keys = asked.keys.iter();
         let asked = keys.flat_map(|key| {
             CLIENT_CACHE_KINDS.map(|kind| MetricsKey {
@@ -39,36 +39,36 @@ impl Client {
             })
         });
         let asked = asked.collect();
-        let answer = self.send_request(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
+        let response = self.send_request(RESPONSE_TIMEOUT, |id| ClientConfigMetricRequest {
             request_id: Some(id),
             metrics_keys: asked,
             ..ClientConfigMetricRequest::default()
         });
         // A client that does not respond or does not support the request is omitted.
-        answer.await.ok().map(Vec::from)
+        response.await.ok().map(Vec::from)
     }
 }
 
 /// The responses of all clients at an address, keyed by the name that each client reports (usually a random ID).
-pub(super) async fn config_metrics(
+pub(super) async fn collect_config_metrics(
     clients: &Connections,
     asked: &ClientMetricsRequest,
 ) -> BTreeMap<String, Value> {
     let mut metered = clients.clients();
-    metered.retain(|client| client.is_config_client_at(&asked.ip));
+    metered.retain(|client| client.is_config_client_with_ip(&asked.ip));
     metered.truncate(CLIENTS_MAX);
     let asked = Arc::new(asked.clone());
-    let answers: Vec<_> = metered
+    let responses: Vec<_> = metered
         .into_iter()
         .map(|client| {
             let asked = Arc::clone(&asked);
             clients
                 .shutdown_signal()
-                .spawn(async move { client.config_metrics(&asked).await })
+                .spawn(async move { client.query_config_metrics(&asked).await })
         })
         .collect();
     let (mut all, mut bytes) = (BTreeMap::new(), 0);
-    for answer in answers {
+    for answer in responses {
         let Some(answer) = answer.await.ok().flatten() else {
             continue;
         };

@@ -57,12 +57,12 @@ pub(super) async fn authorize_request<R: RequiresPermissions>(
     request: &R,
 ) -> Result<(), Failure> {
     call.check_admitted()?;
-    let Some(access) = call.gateway.access() else {
+    let Some(access) = call.gateway.access_control() else {
         return Ok(());
     };
     let check = || identify_and_check(call, access, request);
     let (who, authorization) = match super::admission::is_write(call.payload.type_name()) {
-        true => access.authorize(ApiArea::Applications, check).await?,
+        true => access.authorize_write(ApiArea::Applications, check).await?,
         false => (check().await?.0, None),
     };
     call.set_identity(who, authorization);
@@ -77,61 +77,61 @@ async fn identify_and_check<R: RequiresPermissions>(
 ) -> Result<(Identity, bool), Failure> {
     let is_observed = access.is_recording_unauthorized_requests();
     if !is_observed && !access.requires_auth(ApiArea::Applications) {
-        return Ok((Identity::Nobody, false));
+        return Ok((Identity::Anonymous, false));
     }
-    let credentials = credentials(&call.payload);
+    let credentials = request_credentials(&call.payload);
     if R::IS_AUTH_EXEMPT {
         if credentials.token.is_some() {
             // The request is served even if authentication fails. Valid credentials apply to the client's
             // subscriptions.
-            let _ = identify(call, access, &credentials).await;
+            let _ = authenticate(call, access, &credentials).await;
         } else {
-            bugs::inject_credential_loss(&call.client.logins);
+            bugs::inject_credential_loss(&call.client.credentials);
         }
-        return Ok((Identity::Nobody, false));
+        return Ok((Identity::Anonymous, false));
     }
     let check = async || -> (Identity, Result<(), AccessDenied>) {
-        match identify(call, access, &credentials).await {
+        match authenticate(call, access, &credentials).await {
             Ok(who) => {
                 let mut permits = |needs: AccessRequirement<'_>| access.check_permission(&who, &needs);
                 let permitted = match is_observed {
-                    // Operators must be informed of every resource that will be omitted from the response, so all
-                    // resources are checked.
+                    // Check all resources, so that each one that the client may not use is reported to
+                    // operators.
                     true => request.check_permissions(&mut permits),
                     false => request.check_any_permission(&mut permits),
                 };
                 (who, permitted)
             }
-            Err(denied) => (Identity::Nobody, Err(denied)),
+            Err(denied) => (Identity::Anonymous, Err(denied)),
         }
     };
     let (mut who, mut permitted) = check().await;
     if let Err(denied) = permitted
-        && access.should_recheck(&credentials, denied).await
+        && access.catch_up_before_denial(&credentials, denied).await
     {
         (who, permitted) = check().await;
     }
     if let Err(denied) = permitted {
         let (user, reason) = access.explain_rejection(&who, &credentials, denied);
-        let refusable = unauthorized_request(call, &user);
+        let refusable = describe_unauthorized_request(call, &user);
         if !is_observed {
-            access.observed.record_rejected(&refusable, reason);
-            return Err(denied_failure(denied));
+            access.unauthorized_requests.record_rejected(&refusable, reason);
+            return Err(access_denied_failure(denied));
         }
-        access.observed.record_served(&refusable, reason);
+        access.unauthorized_requests.record_served(&refusable, reason);
     }
     Ok((who, credentials.token.is_none()))
 }
 
 /// Identifies the user and stores the credentials for the connection.
-async fn identify(
+async fn authenticate(
     call: &Call,
     access: &Access,
     credentials: &Credentials<'_>,
 ) -> Result<Identity, AccessDenied> {
-    let shown = &call.client.logins;
+    let shown = &call.client.credentials;
     let (who, is_new) = access
-        .identify_on_connection(shown, credentials, address(call))
+        .authenticate_on_connection(shown, credentials, remote_ip(call))
         .await?;
     if is_new {
         call.gateway.connections.on_new_credentials(&call.client);
@@ -141,47 +141,47 @@ async fn identify(
 
 /// Records that a part of the request was omitted because the client lacks permission for it.
 pub(super) fn record_omitted_resource(call: &Call) {
-    let who = call.who.get().map(Identity::name).unwrap_or_default();
-    if let Some(access) = call.gateway.access() {
+    let who = call.identity.get().map(Identity::name).unwrap_or_default();
+    if let Some(access) = call.gateway.access_control() {
         access
-            .observed
-            .record_rejected(&unauthorized_request(call, who), AccessDenied::NotAllowed);
+            .unauthorized_requests
+            .record_rejected(&describe_unauthorized_request(call, who), AccessDenied::NotAllowed);
     }
 }
 
-fn unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
+fn describe_unauthorized_request<'a>(call: &'a Call, user: &'a str) -> UnauthorizedRequest<'a> {
     UnauthorizedRequest {
-        from: address(call),
+        from: remote_ip(call),
         client: &call.client.setup.version,
         application: &call.client.setup.app_name,
         user,
-        asked: ("gRPC", call.payload.type_name()),
+        operation: ("gRPC", call.payload.type_name()),
     }
 }
 
 /// True if the request contains credentials, valid or not.
 pub(super) fn has_credentials(call: &Call) -> bool {
-    let credentials = credentials(&call.payload);
+    let credentials = request_credentials(&call.payload);
     credentials.token.is_some() || credentials.login.is_some()
 }
 
-pub(super) fn address(call: &Call) -> IpAddr {
+pub(super) fn remote_ip(call: &Call) -> IpAddr {
     call.client.remote.ip().to_canonical()
 }
 
 /// The response to a client without the required permission. While the node has no user data, the response makes the
 /// client try another node.
-pub(super) fn denied_failure(denied: AccessDenied) -> Failure {
+pub(super) fn access_denied_failure(denied: AccessDenied) -> Failure {
     if denied.is_temporary() {
         return Failure::starting();
     }
-    Failure::Answer {
+    Failure::Response {
         code: FORBIDDEN,
         message: denied.to_string(),
     }
 }
 
-pub(super) fn credentials(payload: &Payload) -> Credentials<'_> {
+pub(super) fn request_credentials(payload: &Payload) -> Credentials<'_> {
     let given = |name| payload.header(name).filter(|text| !text.is_empty());
     let bearer = given("Authorization").and_then(|text| text.strip_prefix("Bearer "));
     Credentials {
@@ -209,7 +209,7 @@ fn check_config_access(
     match asked.key() {
         Ok(key) => check(AccessRequirement::Resource(Resource::config(&key), action)),
         Err(_) => check(AccessRequirement::Resource(
-            Resource::all(Kind::Config, NamespaceId::new(tenant).as_str()),
+            Resource::all_in_namespace(Kind::Config, NamespaceId::new(tenant).as_str()),
             action,
         )),
     }
@@ -231,13 +231,14 @@ fn check_service_access(
     match asked.key() {
         Ok(key) => check(AccessRequirement::Resource(Resource::service(&key), action)),
         Err(_) => check(AccessRequirement::Resource(
-            Resource::all(Kind::Naming, NamespaceId::new(namespace).as_str()),
+            Resource::all_in_namespace(Kind::Naming, NamespaceId::new(namespace).as_str()),
             action,
         )),
     }
 }
 
-/// The name in a specification or card, which determines the resource that is written. Empty if there is none.
+/// The name in an MCP server specification or agent card, which determines the resource that is written.
+/// Empty if there is none.
 fn resource_name_from_spec(json: &Json<'_>) -> String {
     let fields = json
         .0
@@ -259,13 +260,13 @@ fn check_ai_resource_access(
     let namespace = NamespaceId::new(namespace.trim());
     let name = Some(name).filter(|name| !name.trim().is_empty());
     check(AccessRequirement::Resource(
-        Resource::ai(&namespace, name),
+        Resource::for_ai_resource(&namespace, name),
         action,
     ))
 }
 
-/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it may read,
-/// so it is denied only if there can be none.
+/// Checks a fuzzy watch pattern, `namespace>>group>>name`. The client is only notified of the matches that it
+/// may read, so it is denied only if no readable resource can match.
 pub(super) fn check_pattern_access(
     text: &str,
     kind: Kind,
@@ -324,7 +325,7 @@ guarded! {
     QueryPromptRequest(this, check) check_ai_resource_access(&this.namespace, &this.name, Action::Read, check);
     LockOperationRequest(this, check) {
         let name = Some(&*this.instance.key).filter(|name| !name.is_empty());
-        check(AccessRequirement::Resource(Resource { name, ..Resource::all(Kind::Lock, "") }, Action::Write))
+        check(AccessRequirement::Resource(Resource { name, ..Resource::all_in_namespace(Kind::Lock, "") }, Action::Write))
     };
 }
 

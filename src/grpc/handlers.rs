@@ -20,28 +20,30 @@ use super::dispatch::HandlerEntry;
 use super::gateway::Gateway;
 use super::guard::PermissionCheck;
 use super::permissions::ClientPermissions;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use domain::model::ServiceKey;
 
 /// All entries of the handler table.
-pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
+pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     let named = internal::ROWS.iter().chain(fuzzy::ROWS);
     let named = named.chain(lock::ROWS).chain(ai::ROWS);
-    named.chain(config::rows()).chain(naming::rows())
+    named
+        .chain(config::handler_entries())
+        .chain(naming::handler_entries())
 }
 
 pub(super) use lock::notify_lock_waiters as notify_locks;
 
 /// Called when a client has registered.
 pub(super) fn on_client_registered(client: &Arc<Client>, gateway: &Gateway) {
-    config::expect_listeners(client, gateway);
+    config::notify_all_until_first_listen(client, gateway);
     naming::on_client_connected(client, gateway);
 }
 
 /// Called when a client was asked to move to another node.
-pub(super) fn on_move_requested(client: &Client) {
+pub(super) fn on_reconnect_requested(client: &Client) {
     if let Some(connected) = client.find_extension::<naming::NamingClientState>() {
-        connected.client.expect_move();
+        connected.client.mark_redirected();
     }
 }
 
@@ -57,15 +59,16 @@ pub(super) fn on_stream_ending(client: &Client) {
     config::trigger_reconnect(client);
 }
 
-/// Withholds configs, services and names that the client may not read, and resumes pushes for those that it may.
+/// Suspends pushes of the configs, services and fuzzy watch matches that the client may not read, and resumes
+/// the permitted ones.
 pub(super) fn recheck_permissions(
     client: &Client,
     gateway: &Gateway,
-    rights: &ClientPermissions<'_>,
-) -> PermissionReview {
-    config::recheck_listener_permissions(client, gateway, rights)
-        + naming::recheck_subscription_permissions(client, rights)
-        + fuzzy::recheck_watch_permissions(client, rights)
+    permissions: &ClientPermissions<'_>,
+) -> PermissionRecheckCounts {
+    config::recheck_listener_permissions(client, gateway, permissions)
+        + naming::recheck_subscription_permissions(client, permissions)
+        + fuzzy::recheck_watch_permissions(client, permissions)
 }
 
 /// Returns the types of the requests that created the client's current listeners, subscriptions, watches and instances,
@@ -99,7 +102,7 @@ mod tests {
     /// Every new request type must be added here, so that its author decides whether it needs data from the Raft log.
     #[test]
     fn every_request_type_declares_raft_log_dependency() {
-        let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::rows()
+        let (mut waits, does_not): (Vec<&str>, Vec<&str>) = super::handler_entries()
             .map(|row| row.name)
             .partition(|name| is_config_request(name));
         waits.sort_unstable();

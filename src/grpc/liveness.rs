@@ -24,8 +24,8 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(3);
 /// The action to take after checking a client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum LivenessAction {
-    Fine,
-    Ask,
+    None,
+    Probe,
     /// The client was probed and still has time to respond.
     Wait,
     Close,
@@ -37,34 +37,34 @@ fn liveness_action(silent: Duration, stuck: Duration, asked: Option<Duration>) -
         _ if stuck >= READ_STALL_TIMEOUT => LivenessAction::Close,
         Some(ago) if ago >= PROBE_TIMEOUT => LivenessAction::Close,
         Some(_) => LivenessAction::Wait,
-        None if silent >= IDLE_BEFORE_PROBE => LivenessAction::Ask,
-        None => LivenessAction::Fine,
+        None if silent >= IDLE_BEFORE_PROBE => LivenessAction::Probe,
+        None => LivenessAction::None,
     }
 }
 
 /// When a client was probed, and when its last message before the probe arrived, both as `ConnectionHandle::age_ms`.
 /// Messages before and after the probe have different timestamps, because they are at least twenty seconds apart.
 #[derive(Clone, Copy, Debug)]
-struct LivenessCheck {
+struct PendingProbe {
     at_ms: u64,
-    heard_ms: u64,
+    last_message_ms: u64,
 }
 
 /// Checks all clients periodically. Never returns.
 ///
 /// # Cancel safety
 /// Cancel safe.
-pub(super) async fn watch(gateway: Arc<Gateway>) {
+pub(super) async fn monitor_clients(gateway: Arc<Gateway>) {
     let mut ticks = interval(CHECK_INTERVAL);
     ticks.set_missed_tick_behavior(MissedTickBehavior::Delay);
-    let mut asked: HashMap<Arc<str>, LivenessCheck> = HashMap::new();
+    let mut asked: HashMap<Arc<str>, PendingProbe> = HashMap::new();
     loop {
         ticks.tick().await;
         let mut still_asked = HashMap::new();
         let mut gone = DisconnectSummary::default();
         for client in gateway.connections.clients() {
             let before = asked.get(&client.id).copied();
-            if let Some(since) = check_client(&gateway, &client, before, &mut gone) {
+            if let Some(since) = check_client_liveness(&gateway, &client, before, &mut gone) {
                 still_asked.insert(client.id.clone(), since);
             }
         }
@@ -79,25 +79,25 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 }
 
 /// Checks one client. Returns the time of the probe if a response is pending.
-fn check_client(
+fn check_client_liveness(
     gateway: &Gateway,
     client: &Client,
-    asked: Option<LivenessCheck>,
+    asked: Option<PendingProbe>,
     gone: &mut DisconnectSummary,
-) -> Option<LivenessCheck> {
-    let now = client.line.age_ms();
-    let heard_ms = client.last_message_ms();
+) -> Option<PendingProbe> {
+    let now = client.connection.age_ms();
+    let last_message_ms = client.last_message_ms();
     let ms = Duration::from_millis;
-    let asked = asked.filter(|asked| asked.heard_ms == heard_ms);
+    let asked = asked.filter(|asked| asked.last_message_ms == last_message_ms);
     let ago = asked.map(|asked| ms(now.saturating_sub(asked.at_ms)));
     let (silent, stuck) = (
         ms(client.idle_ms()),
         ms(client.pushes.queue().stall_duration_ms()),
     );
     match liveness_action(silent, stuck, ago) {
-        LivenessAction::Fine => None,
+        LivenessAction::None => None,
         LivenessAction::Wait => asked,
-        LivenessAction::Ask => {
+        LivenessAction::Probe => {
             gateway.metrics.detections.fetch_add(1, Relaxed);
             // Any message counts as a response. If the probe cannot be sent, the client never receives it and will be
             // disconnected.
@@ -105,7 +105,10 @@ fn check_client(
                 request_id: Some(id),
                 ..ClientDetectionRequest::default()
             });
-            Some(LivenessCheck { at_ms: now, heard_ms })
+            Some(PendingProbe {
+                at_ms: now,
+                last_message_ms,
+            })
         }
         LivenessAction::Close => {
             gateway.metrics.detection_closes.fetch_add(1, Relaxed);
@@ -148,7 +151,7 @@ impl DisconnectSummary {
     }
 }
 
-/// Maximum number of examples in the log line.
+/// Maximum number of disconnected clients that the log line names.
 const EXAMPLES_MAX: usize = 3;
 
 #[cfg(test)]
@@ -159,8 +162,8 @@ mod tests {
     fn idle_client_is_probed_once_and_disconnected_unless_it_responds() {
         let s = Duration::from_secs;
         let none = Duration::ZERO;
-        assert_eq!(liveness_action(s(19), none, None), LivenessAction::Fine);
-        assert_eq!(liveness_action(s(20), none, None), LivenessAction::Ask);
+        assert_eq!(liveness_action(s(19), none, None), LivenessAction::None);
+        assert_eq!(liveness_action(s(20), none, None), LivenessAction::Probe);
         assert_eq!(liveness_action(s(23), none, Some(s(3))), LivenessAction::Wait);
         assert_eq!(liveness_action(s(25), none, Some(s(5))), LivenessAction::Close);
         assert_eq!(

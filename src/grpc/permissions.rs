@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::connection::Client;
 use super::gateway::Gateway;
 use super::handlers;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::access::unauthorized_requests::UnauthorizedRequest;
 use crate::service::access::{Access, AccessDenied, AccessRequirement, ApiArea, Identity};
 use domain::access::{Directory, Kind, VisibilityFilter};
@@ -30,23 +30,24 @@ const RECORD_INTERVAL: Duration = Duration::from_secs(60);
 
 /// A client's permissions, combined from all credentials that it has presented on its connection.
 pub(super) struct ClientPermissions<'a> {
-    /// `None` while authentication is not required, in which case everything is allowed.
+    /// The access control service; `None` while authentication is not required, in which case everything is
+    /// allowed.
     access: Option<&'a Access>,
     identities: Vec<Identity>,
 }
 
 impl<'a> ClientPermissions<'a> {
-    /// `access` is `None` in tests of the layers below the handlers.
+    /// Looks up a client's permissions. `access` is `None` in transport-level tests.
     pub(super) fn for_client(access: Option<&'a Access>, client: &Client) -> ClientPermissions<'a> {
         let access = access.filter(|access| access.requires_auth(ApiArea::Applications));
-        let identities = access.map(|access| access.identities(&client.logins));
+        let identities = access.map(|access| access.connection_identities(&client.credentials));
         ClientPermissions {
             access,
             identities: identities.unwrap_or_default(),
         }
     }
 
-    pub(super) fn satisfies_requirement(&self, needs: &AccessRequirement<'_>) -> bool {
+    pub(super) fn has_permission(&self, needs: &AccessRequirement<'_>) -> bool {
         let access = self.access;
         access.is_none_or(|access| access.check_permission_for_any(&self.identities, needs).is_ok())
     }
@@ -55,7 +56,7 @@ impl<'a> ClientPermissions<'a> {
     pub(super) fn visibility_filter(&self, kind: Kind, namespace: &str) -> VisibilityFilter {
         match self.access {
             Some(access) => access.combined_visibility_filter(&self.identities, kind, namespace),
-            None => VisibilityFilter::everything(),
+            None => VisibilityFilter::allow_all(),
         }
     }
 
@@ -69,8 +70,8 @@ impl<'a> ClientPermissions<'a> {
 ///
 /// # Cancel safety
 /// Cancel safe.
-pub(super) async fn watch(gateway: Arc<Gateway>) {
-    let Some(access) = gateway.access() else {
+pub(super) async fn monitor_permissions(gateway: Arc<Gateway>) {
+    let Some(access) = gateway.access_control() else {
         return;
     };
     // The access control state at the last check.
@@ -92,8 +93,8 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
             .is_some_and(|known| Arc::ptr_eq(&known.0, &now.0) && known.1 == now.1);
         if !is_known {
             known = Some(now);
-            // The second round covers requests that passed the check before the change and took effect after the first
-            // round.
+            // Recheck twice: the second pass covers requests that were authorized before the permission
+            // change but took effect after the first pass.
             looks = 2;
         }
         let clients = match looks {
@@ -109,23 +110,27 @@ pub(super) async fn watch(gateway: Arc<Gateway>) {
 }
 
 fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
-    let rights = ClientPermissions::for_client(gateway.access(), client);
+    let permissions = ClientPermissions::for_client(gateway.access_control(), client);
     // IMPORTANT: the flag is cleared before the permission check, not after it. A concurrent request that withholds a
     // push sets it again.
-    let lacked = client.lacks_rights.swap(false, Ordering::AcqRel);
-    if rights.access.is_none() && !lacked {
+    let lacked = client.has_withheld_pushes.swap(false, Ordering::AcqRel);
+    if permissions.access.is_none() && !lacked {
         return;
     }
-    let PermissionReview {
-        ended,
-        revived,
+    let PermissionRecheckCounts {
+        suspended: ended,
+        resumed: revived,
         withheld,
-    } = handlers::recheck_permissions(client, gateway, &rights);
+    } = handlers::recheck_permissions(client, gateway, &permissions);
     if withheld > 0 {
-        client.lacks_rights.store(true, Ordering::Release);
+        client.has_withheld_pushes.store(true, Ordering::Release);
     }
     if ended + revived > 0 {
-        let user = rights.identities.first().map(Identity::name).unwrap_or_default();
+        let user = permissions
+            .identities
+            .first()
+            .map(Identity::name)
+            .unwrap_or_default();
         tracing::info!(
             target: "rnacos::audit", user, remote = %client.remote, ended, revived,
             "client permissions changed; updated its config listeners and service subscriptions"
@@ -133,10 +138,10 @@ fn recheck_client_permissions(gateway: &Gateway, client: &Arc<Client>) {
     }
 }
 
-/// Records every client that has state for which it would need credentials.
+/// Records the clients whose subscriptions or registrations would be denied if authentication were required.
 async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
     for client in gateway.connections.clients() {
-        let identities = access.identities(&client.logins);
+        let identities = access.connection_identities(&client.credentials);
         let mut last = AccessDenied::NoUser;
         let mut permits = |needs: AccessRequirement<'_>| {
             let permitted = access.check_permission_for_any(&identities, &needs);
@@ -148,9 +153,11 @@ async fn record_unauthenticated_clients(gateway: &Gateway, access: &Access) {
                 client: &client.setup.version,
                 application: &client.setup.app_name,
                 user: identities.first().map(Identity::name).unwrap_or_default(),
-                asked: ("gRPC", request),
+                operation: ("gRPC", request),
             };
-            access.observed.record_existing_subscription(&held, last);
+            access
+                .unauthorized_requests
+                .record_existing_subscription(&held, last);
         }
         tokio::task::consume_budget().await;
     }

@@ -16,7 +16,7 @@ use serde_json::{Value, json};
 
 use super::dialect::Dialect;
 use super::handler_output::HandlerOutput;
-use super::pages::{PageJson, page};
+use super::pagination::{PageJson, parse_page};
 use super::reply::{self, JSON_UTF8, Reply, TEXT};
 use super::routes::{Call, Route, rows};
 use super::{cookie, guard};
@@ -40,34 +40,34 @@ static AUTH_ROWS: &[Route] = rows! {
     Post   "/v1/auth"                           Users       Leader  V1 create_user;
     Put    "/v1/auth"                           OwnPassword Leader  V1 set_password;
     Delete "/v1/auth"                           Users       Leader  V1 delete_user;
-    Get    "/v1/auth"                           Users       Nothing V1 users;
-    Get    "/v1/auth/search"                    Users       Nothing V1 user_names;
+    Get    "/v1/auth"                           Users       Nothing V1 list_users;
+    Get    "/v1/auth/search"                    Users       Nothing V1 search_user_names;
     Post   "/v1/auth/users"                     Users       Leader  V1 create_user;
     Put    "/v1/auth/users"                     OwnPassword Leader  V1 set_password;
     Delete "/v1/auth/users"                     Users       Leader  V1 delete_user;
-    Get    "/v1/auth/users"                     Users       Nothing V1 users;
-    Get    "/v1/auth/users/search"              Users       Nothing V1 user_names;
+    Get    "/v1/auth/users"                     Users       Nothing V1 list_users;
+    Get    "/v1/auth/users/search"              Users       Nothing V1 search_user_names;
     Post   "/v1/auth/roles"                     Users       Leader  V1 assign_role;
     Delete "/v1/auth/roles"                     Users       Leader  V1 remove_role;
-    Get    "/v1/auth/roles"                     Users       Nothing V1 roles;
-    Get    "/v1/auth/roles/search"              Users       Nothing V1 role_names;
+    Get    "/v1/auth/roles"                     Users       Nothing V1 list_roles;
+    Get    "/v1/auth/roles/search"              Users       Nothing V1 search_role_names;
     Post   "/v1/auth/permissions"               Users       Leader  V1 grant_permission;
     Delete "/v1/auth/permissions"               Users       Leader  V1 revoke_permission;
-    Get    "/v1/auth/permissions"               Users       Nothing V1 permissions;
+    Get    "/v1/auth/permissions"               Users       Nothing V1 list_permissions;
     Post   "/v3/auth/user/login"                Open        Nothing V3 login;
     Post   "/v3/auth/user/admin"                Open        Nothing V3 create_first_admin;
     Post   "/v3/auth/user"                      Users       Leader  V3 create_user;
     Put    "/v3/auth/user"                      OwnPassword Leader  V3 set_password;
     Delete "/v3/auth/user"                      Users       Leader  V3 delete_user;
-    Get    "/v3/auth/user/list"                 Users       Nothing V3 users;
-    Get    "/v3/auth/user/search"               Users       Nothing V3 user_names;
+    Get    "/v3/auth/user/list"                 Users       Nothing V3 list_users;
+    Get    "/v3/auth/user/search"               Users       Nothing V3 search_user_names;
     Post   "/v3/auth/role"                      Users       Leader  V3 assign_role;
     Delete "/v3/auth/role"                      Users       Leader  V3 remove_role;
-    Get    "/v3/auth/role/list"                 Users       Nothing V3 roles;
-    Get    "/v3/auth/role/search"               Users       Nothing V3 role_names;
+    Get    "/v3/auth/role/list"                 Users       Nothing V3 list_roles;
+    Get    "/v3/auth/role/search"               Users       Nothing V3 search_role_names;
     Post   "/v3/auth/permission"                Users       Leader  V3 grant_permission;
     Delete "/v3/auth/permission"                Users       Leader  V3 revoke_permission;
-    Get    "/v3/auth/permission/list"           Users       Nothing V3 permissions;
+    Get    "/v3/auth/permission/list"           Users       Nothing V3 list_permissions;
     Get    "/v3/auth/permission"                Users       Nothing V3 has_permission;
 };
 
@@ -78,7 +78,7 @@ fn login(call: Call<'_>) -> Result<HandlerOutput> {
     let user = params.required("username")?.to_owned();
     let password = params.required("password")?.to_owned();
     let (from, strict) = (
-        guard::address(request),
+        guard::trusted_client_ip(request),
         request.header(cookie::CONSOLE_HEADER).is_some(),
     );
     let services = Arc::clone(services);
@@ -153,7 +153,7 @@ fn create_first_admin(call: Call<'_>) -> Result<HandlerOutput> {
     let dialect = call.route.dialect;
     let password = call.params.get("password").map(str::to_owned);
     let code = call.params.get("setupCode").unwrap_or_default().to_owned();
-    let (services, from) = (Arc::clone(call.services), guard::address(call.request));
+    let (services, from) = (Arc::clone(call.services), guard::trusted_client_ip(call.request));
     Ok(HandlerOutput::deferred(async move {
         if services.access.is_initialized() {
             return Ok(admin_exists_reply(dialect));
@@ -182,13 +182,13 @@ fn admin_exists_reply(dialect: Dialect) -> Reply {
     reply::json(dialect.content_type(), &body)
 }
 
-/// POST `/users`.
+/// POST `/users`: creates a user.
 fn create_user(call: Call<'_>) -> Result<HandlerOutput> {
     let (user, password) = (
         call.params.required("username")?.to_owned(),
         call.params.required("password")?.to_owned(),
     );
-    run_access_change(call, "create user ok!", move |services, caller| async move {
+    await_change_and_reply(call, "create user ok!", move |services, caller| async move {
         services
             .access
             .accounts
@@ -205,21 +205,21 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
         call.params.required("username")?.to_owned(),
         call.params.required("newPassword")?.to_owned(),
     );
-    let is_own = matches!(&call.who, Identity::User(name) if **name == *user);
+    let is_own = matches!(&call.identity, Identity::User(name) if **name == *user);
     let access = &call.services.access;
     if access.requires_auth(ApiArea::Access)
         && !is_own
-        && let Err(denied) = access.check_permission(&call.who, &AccessRequirement::Administrator)
+        && let Err(denied) = access.check_permission(&call.identity, &AccessRequirement::Administrator)
     {
         return Err(denied.into());
     }
     let keep_tokens = call.params.flag("keepTokens")?.unwrap_or(false);
     let old = call.params.get("oldPassword").map(str::to_owned);
-    if old.is_none() && is_own && cookie::token(call.services, call.request).is_some() {
+    if old.is_none() && is_own && cookie::session_token(call.services, call.request).is_some() {
         return Err(Error::missing_parameter("oldPassword"));
     }
-    let from = guard::address(call.request);
-    run_access_change(call, "update user ok!", move |services, caller| async move {
+    let from = guard::trusted_client_ip(call.request);
+    await_change_and_reply(call, "update user ok!", move |services, caller| async move {
         let access = &services.access;
         if let Some(old) = old {
             access.confirm_password(&user, &old, from).await?;
@@ -231,21 +231,20 @@ fn set_password(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// DELETE `/users`.
 fn delete_user(call: Call<'_>) -> Result<HandlerOutput> {
     let user = call.params.required("username")?.to_owned();
-    run_access_change(call, "delete user ok!", move |services, caller| async move {
+    await_change_and_reply(call, "delete user ok!", move |services, caller| async move {
         services.access.accounts.delete_user(&user, &caller).await
     })
 }
 
-/// POST `/roles`.
+/// POST `/roles`: assigns a role to a user.
 fn assign_role(call: Call<'_>) -> Result<HandlerOutput> {
     let (role, user) = (
         call.params.required("role")?.to_owned(),
         call.params.required("username")?.to_owned(),
     );
-    run_access_change(call, "add role ok!", move |services, caller| async move {
+    await_change_and_reply(call, "add role ok!", move |services, caller| async move {
         services.access.accounts.bind_role(&role, &user, &caller).await
     })
 }
@@ -255,7 +254,7 @@ fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
     let role = call.params.required("role")?.to_owned();
     let user = call.params.get("username").unwrap_or_default().to_owned();
     let done = format!("delete role of user {user} ok!");
-    run_access_change(call, done, move |services, caller| async move {
+    await_change_and_reply(call, done, move |services, caller| async move {
         services
             .access
             .accounts
@@ -264,12 +263,12 @@ fn remove_role(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// POST `/permissions`.
+/// POST `/permissions`: grants a permission to a role.
 fn grant_permission(call: Call<'_>) -> Result<HandlerOutput> {
     set_permission(call, "add permission ok!", true)
 }
 
-/// DELETE `/permissions`.
+/// DELETE `/permissions`: revokes a permission from a role.
 fn revoke_permission(call: Call<'_>) -> Result<HandlerOutput> {
     set_permission(call, "delete permission ok!", false)
 }
@@ -280,7 +279,7 @@ fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Han
         call.params.required("resource")?.to_owned(),
     );
     let actions = call.params.required("action")?.to_owned();
-    run_access_change(call, done, move |services, caller| async move {
+    await_change_and_reply(call, done, move |services, caller| async move {
         let permission = RolePermission::new(&role, &resource, &actions);
         services
             .access
@@ -290,8 +289,8 @@ fn set_permission(call: Call<'_>, done: &'static str, there: bool) -> Result<Han
     })
 }
 
-/// Waits for a change to complete and responds with `done`.
-fn run_access_change<Work>(
+/// Waits for a user, role or permission change to complete and responds with `done`.
+fn await_change_and_reply<Work>(
     call: Call<'_>,
     done: impl Into<String>,
     work: impl FnOnce(Arc<Services>, Caller) -> Work + Send + 'static,
@@ -304,37 +303,35 @@ where
     call.await_and_reply_success(changed, done)
 }
 
-/// GET `/users`.
-fn users(call: Call<'_>) -> Result<HandlerOutput> {
-    list_access_page(call, |access, wanted, page| {
+fn list_users(call: Call<'_>) -> Result<HandlerOutput> {
+    paginated_list_reply(call, |access, wanted, page| {
         // Password hashes are never shown. The empty field remains for clients that expect it.
         let shown = |user: String| json!({"username": user, "password": ""});
         access.accounts.users(wanted, page).map(shown)
     })
 }
 
-/// GET `/roles`.
-fn roles(call: Call<'_>) -> Result<HandlerOutput> {
-    list_access_page(call, |access, wanted, page| {
+fn list_roles(call: Call<'_>) -> Result<HandlerOutput> {
+    paginated_list_reply(call, |access, wanted, page| {
         access
             .accounts
-            .bindings(wanted, page)
+            .role_bindings(wanted, page)
             .map(|(role, user)| json!({"role": role, "username": user}))
     })
 }
 
 /// GET `/permissions`: a list of permissions, or (v1, without `search`) whether a certain one exists.
-fn permissions(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     if call.route.dialect != Dialect::V3 && call.params.get("search").is_none() {
         return has_permission(call);
     }
-    list_access_page(call, |access, wanted, page| {
+    paginated_list_reply(call, |access, wanted, page| {
         let shown = |(role, resource, actions): (String, String, domain::access::Actions)| json!({"role": role, "resource": resource, "action": actions.as_str()});
         access.accounts.permissions(wanted, page).map(shown)
     })
 }
 
-/// GET `/permission`: whether a role has exactly this permission. The format is that of v3 also in v1.
+/// GET `/permission`: whether a role has exactly this permission. API v1 also uses the v3 format.
 fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     let params = &call.params;
     let (role, resource) = (params.required("role")?, params.required("resource")?);
@@ -347,51 +344,50 @@ fn has_permission(call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(Dialect::V3.reply(has)))
 }
 
-fn list_access_page(
+fn paginated_list_reply(
     call: Call<'_>,
     list: impl FnOnce(&Access, &AccessFilter<'_>, PageRequest) -> Page<Value>,
 ) -> Result<HandlerOutput> {
     let wanted = AccessFilter {
         user: call.params.get("username").unwrap_or_default(),
         role: call.params.get("role").unwrap_or_default(),
-        parts: call.params.get("search") == Some("blur"),
+        is_substring: call.params.get("search") == Some("blur"),
         ignores_case: call.params.flag("ignoreCase")?.unwrap_or(false),
     };
-    let page = page(&call.params, None)?;
+    let page = parse_page(&call.params, None)?;
     let found = list(&call.services.access, &wanted, page);
     call.reply(PageJson::from(found))
 }
 
 /// GET `/users/search`: names that contain a substring, for autocompletion.
-fn user_names(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_user_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("username")?;
     let wanted = AccessFilter {
         user: part,
-        parts: true,
+        is_substring: true,
         ..AccessFilter::default()
     };
     let names = call
         .services
         .access
         .accounts
-        .users(&wanted, name_search_page())
+        .users(&wanted, autocomplete_page_request())
         .items;
     call.reply(names)
 }
 
-/// GET `/roles/search`.
-fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_role_names(call: Call<'_>) -> Result<HandlerOutput> {
     let part = call.params.required("role")?;
     let wanted = AccessFilter {
         role: part,
-        parts: true,
+        is_substring: true,
         ..AccessFilter::default()
     };
     let mut names: Vec<_> = call
         .services
         .access
         .accounts
-        .bindings(&wanted, name_search_page())
+        .role_bindings(&wanted, autocomplete_page_request())
         .items
         .into_iter()
         .map(|(role, _)| role)
@@ -403,7 +399,7 @@ fn role_names(call: Call<'_>) -> Result<HandlerOutput> {
 
 /// The page size for name searches. Forms use the response for autocompletion, and some tools treat it as the complete
 /// list.
-fn name_search_page() -> PageRequest {
+fn autocomplete_page_request() -> PageRequest {
     PageRequest {
         number: 1,
         size: usize::MAX,

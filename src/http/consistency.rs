@@ -4,13 +4,14 @@ use super::routes::{Access, Call, RequiredData, Verb};
 use engine::error::Result;
 use engine::settings::Consistency;
 
-/// Parameters with which `/v1/cs/configs` acts on the configs that this node finds, instead of on one named config.
+/// Parameters that turn a `/v1/cs/configs` request into a bulk operation, which depends on this node's local
+/// state.
 const BULK_PARAMETERS: [&str; 4] = ["import", "clone", "delType", "beta"];
 
 /// Rejects reads of the replicated state on a lagging node, unless the client accepts stale data.
 pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     let readiness = &call.services.cluster.readiness;
-    if call.route.needs != RequiredData::Log
+    if call.route.required_data != RequiredData::Log
         || !readiness.is_lagging()
         || requested_consistency(call) == Some(Consistency::Local)
     {
@@ -19,11 +20,12 @@ pub(super) fn check_not_lagging(call: &Call<'_>) -> Result<()> {
     readiness.check_not_lagging()
 }
 
-/// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for a write
-/// that first compares with the state. On stale state, such a write could succeed as a no-op.
-pub(super) fn must_catch_up(call: &Call<'_>) -> bool {
+/// True if this node must catch up with the leader before the handler runs: for a linearizable read, and for
+/// a write that first compares its input with the stored data. On stale state, such a write could succeed as
+/// a no-op.
+pub(super) fn needs_linearizable_read(call: &Call<'_>) -> bool {
     let route = call.route;
-    match (route.verb, route.needs) {
+    match (route.method, route.required_data) {
         (Verb::Get, needs) => {
             (needs != RequiredData::Nothing || route.access == Access::Users)
                 && requested_consistency(call) == Some(Consistency::Linearizable)

@@ -20,9 +20,9 @@ const PRIVATE_SUFFIXES: [&str; 4] = [".localhost", ".local", ".internal", ".test
 pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
     let (node, request) = (&call.services.node, call.request);
     let is_allowed = |origin: &str| node.trusted.origins.iter().any(|allowed| allowed == origin);
-    let why = if !node.trusted.hosts.is_empty() && !is_known_host(request, &node.trusted.hosts) {
+    let reason = if !node.trusted.hosts.is_empty() && !is_allowed_host(request, &node.trusted.hosts) {
         "the Host header is not allowed: add the name to RNACOS_HTTP_ALLOWED_HOSTS"
-    } else if call.who == Identity::Nobody
+    } else if call.identity == Identity::Anonymous
         && is_write_route(call.route)
         && is_cross_site(request)
         && !request.header("origin").is_some_and(is_allowed)
@@ -33,7 +33,7 @@ pub(super) fn cross_site_rejection(call: &Call<'_>) -> Option<Box<Reply>> {
         return None;
     };
     Some(Box::new(
-        call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, why),
+        call.route.dialect.rejection_reply(StatusCode::FORBIDDEN, reason),
     ))
 }
 
@@ -42,7 +42,7 @@ fn is_write_route(route: &Route) -> bool {
         // The Nacos routes that move clients to other nodes use GET, although they are writes.
         Access::OperatorWrite => true,
         Access::ConfigRead | Access::ConfigList | Access::NamingRead | Access::NamingList => false,
-        _ => route.verb != Verb::Get && !route.path.ends_with("/login"),
+        _ => route.method != Verb::Get && !route.path.ends_with("/login"),
     }
 }
 
@@ -50,8 +50,8 @@ fn is_cross_site(request: &Request) -> bool {
     if let Some(site) = request.header("sec-fetch-site") {
         return !matches!(site, "same-origin" | "none");
     }
-    // Browsers send that header only to HTTPS and loopback. Behind a proxy that replaces `Host`, the console is recognized by
-    // its own header, which other sites cannot set.
+    // Browsers send `Sec-Fetch-Site` only to HTTPS and loopback. Behind a proxy that replaces `Host`, the
+    // console is recognized by its own header, which other sites cannot set.
     let Some(origin) = request
         .header("origin")
         .filter(|_| request.header(CONSOLE_HEADER).is_none())
@@ -72,7 +72,7 @@ fn is_cross_site(request: &Request) -> bool {
 }
 
 /// Whether the name in `Host` is safe from DNS rebinding, in which another site resolves its own name to this server.
-fn is_known_host(request: &Request, allowed: &[String]) -> bool {
+fn is_allowed_host(request: &Request, allowed: &[String]) -> bool {
     let host = without_port(request.header("host").unwrap_or_default()).to_ascii_lowercase();
     !host.contains('.')
         || host.trim_matches(['[', ']']).parse::<IpAddr>().is_ok()

@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 
 use super::multipart::MultipartFields;
-use crate::api_code::quoted;
+use crate::api_code::truncate_input;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Error;
 
@@ -40,23 +40,23 @@ pub(super) enum FormError {
     #[error(
         "form part {} is not valid UTF-8, or does not match its declared charset: save the file as UTF-8, or specify \
          its charset (curl: -F 'content=@file;type=text/plain;charset=gbk')",
-        quoted(.0)
+        truncate_input(.0)
     )]
     Charset(String),
     /// A part uses an encoding such as base64, which RFC 7578 no longer allows in forms.
-    #[error("form part {} uses Content-Transfer-Encoding, which is not supported: send it unencoded", quoted(.0))]
+    #[error("form part {} uses Content-Transfer-Encoding, which is not supported: send it unencoded", truncate_input(.0))]
     TransferEncoding(String),
 }
 
 /// The version of the API that a request uses. Each one has its own parameters for namespace and group.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum ApiVersion {
-    /// `tenant` and `group`.
+    /// API v1, with the parameters `tenant` and `group`.
     #[default]
     V1,
-    /// `namespaceId` and `group`.
+    /// API v2, with the parameters `namespaceId` and `group`.
     V2,
-    /// `namespaceId` and `groupName`.
+    /// API v3, with the parameters `namespaceId` and `groupName`.
     V3,
 }
 
@@ -72,7 +72,7 @@ pub(super) struct Params<'a> {
     files: Vec<Cow<'a, str>>,
     /// Records the names that a handler reads, which a test compares with docs/openapi.json.
     #[cfg(feature = "openapi")]
-    pub(super) recorder: super::recorder::Recorder,
+    pub(super) recorder: super::param_recorder::ParameterRecorder,
 }
 
 impl<'a> Params<'a> {
@@ -114,8 +114,8 @@ impl<'a> Params<'a> {
         Ok(params)
     }
 
-    /// The same parameters for a route of this version.
-    pub(super) fn of(self, version: ApiVersion) -> Params<'a> {
+    /// Sets the API version, which determines the parameter names for namespace and group.
+    pub(super) fn with_api_version(self, version: ApiVersion) -> Params<'a> {
         Params { version, ..self }
     }
 
@@ -142,18 +142,19 @@ impl<'a> Params<'a> {
         self.get(name).ok_or(Error::missing_parameter(name))
     }
 
-    /// A number; `None` if the parameter is missing or blank. `kind` is the name of its type in errors, as Nacos writes it.
+    /// Parses a numeric parameter; `None` if the parameter is missing or blank. `kind` is the name of its
+    /// type in errors, as Nacos writes it.
     pub(super) fn number<Number: FromStr>(
         &self,
         name: &str,
         kind: &'static str,
     ) -> engine::error::Result<Option<Number>> {
         let text = self.get(name).map(str::trim).filter(|text| !text.is_empty());
-        text.map(|text| number(text, kind)).transpose()
+        text.map(|text| parse_numeric_param(text, kind)).transpose()
     }
 
-    /// The values of the first of these names that is present, for a list: `ids=1,2&ids=3` is `1,2,3`.
-    pub(super) fn list(&self, names: &[&str]) -> Option<Cow<'_, str>> {
+    /// Joins all values of the first of these parameters that is present: `ids=1,2&ids=3` yields `1,2,3`.
+    pub(super) fn joined_values(&self, names: &[&str]) -> Option<Cow<'_, str>> {
         names.iter().find_map(|name| {
             #[cfg(feature = "openapi")]
             self.recorder.record(name);
@@ -168,9 +169,9 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// The elements of a list, without blank ones.
-    pub(super) fn elements(&self, name: &str) -> Vec<String> {
-        let list = self.list(&[name]).unwrap_or_default();
+    /// The elements of a comma-separated list parameter, without blank ones.
+    pub(super) fn list_elements(&self, name: &str) -> Vec<String> {
+        let list = self.joined_values(&[name]).unwrap_or_default();
         let texts = list.split(',').map(str::trim).filter(|text| !text.is_empty());
         texts.map(str::to_owned).collect()
     }
@@ -209,9 +210,9 @@ impl<'a> Params<'a> {
         })
     }
 
-    /// How this request spells the default namespace.
-    pub(super) fn namespace_spelling(&self) -> NamespaceSpelling {
-        NamespaceSpelling(match self.namespace() {
+    /// Whether this request names the default namespace `public` or leaves it empty.
+    pub(super) fn default_namespace_id(&self) -> DefaultNamespaceId {
+        DefaultNamespaceId(match self.namespace() {
             Some(NamespaceId::PUBLIC) => NamespaceId::PUBLIC,
             _ => "",
         })
@@ -253,7 +254,10 @@ impl<'a> Params<'a> {
 }
 
 /// Parses a number. `kind` is the name of its type in the error, as Nacos writes it.
-pub(super) fn number<Number: FromStr>(text: &str, kind: &'static str) -> engine::error::Result<Number> {
+pub(super) fn parse_numeric_param<Number: FromStr>(
+    text: &str,
+    kind: &'static str,
+) -> engine::error::Result<Number> {
     text.trim().parse().map_err(|_| Error::Unreadable {
         kind,
         text: text.to_owned(),
@@ -312,10 +316,10 @@ fn parse_hex_byte(digits: &[u8]) -> Option<u8> {
 /// The ID of the default namespace as spelled in the request. API v1 and v2 responses echo it, because clients compare
 /// it with their own.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct NamespaceSpelling(&'static str);
+pub(super) struct DefaultNamespaceId(&'static str);
 
-impl NamespaceSpelling {
-    pub(super) fn of(self, key: &ConfigKey) -> &str {
+impl DefaultNamespaceId {
+    pub(super) fn id_for_response(self, key: &ConfigKey) -> &str {
         Some(key.namespace())
             .filter(|id| !id.is_empty())
             .unwrap_or(self.0)
@@ -340,7 +344,9 @@ mod tests {
     #[test]
     fn parameter_of_api_version_takes_precedence() {
         let read = |query: &'static str, version| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().of(version);
+            let params = Params::parse(query.as_bytes(), b"")
+                .unwrap()
+                .with_api_version(version);
             (
                 params.namespace().map(str::to_owned),
                 params.group().map(str::to_owned),
@@ -365,7 +371,9 @@ mod tests {
     #[test]
     fn repeated_parameter_is_ambiguous() {
         let ambiguous = |query: &'static str| {
-            let params = Params::parse(query.as_bytes(), b"").unwrap().of(ApiVersion::V3);
+            let params = Params::parse(query.as_bytes(), b"")
+                .unwrap()
+                .with_api_version(ApiVersion::V3);
             params.first_ambiguous_param().map(str::to_owned)
         };
         for clear in [

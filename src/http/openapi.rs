@@ -10,25 +10,25 @@ use std::marker::PhantomData;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 
-use super::recorder::Recorder;
+use super::param_recorder::ParameterRecorder;
 use super::reply::CodedJson;
 use super::routes::{Call, Route, Verb};
 
 /// Returns the schema of a type, and adds the definitions that it refers to.
 pub type SchemaFn = fn(&mut SchemaGenerator) -> Schema;
 
-/// The description of a route.
+/// The OpenAPI description of a route.
 #[derive(Debug)]
 pub struct Operation {
     /// Method of the route.
-    pub verb: Verb,
+    pub method: Verb,
     /// Path of the route.
     pub path: &'static str,
     /// The `operationId`. Generated clients name their functions after it, so it must not change.
     pub id: &'static str,
     /// Lines of the description.
     pub description: &'static [&'static str],
-    /// Groups of parameters.
+    /// The operation's parameters, in groups that operations can share.
     pub parameters: &'static [&'static [Parameter]],
     /// The JSON body of the request, if there is one.
     pub body: &'static [SchemaFn],
@@ -39,24 +39,25 @@ pub struct Operation {
 /// A parameter in the query or the form body.
 #[derive(Debug)]
 pub struct Parameter {
-    /// Its name.
+    /// Name of the parameter.
     pub name: &'static str,
-    /// Whether a request must have it.
+    /// Whether the parameter is required.
     pub presence: Presence,
-    /// Its type.
+    /// Schema of the parameter's value.
     pub schema: SchemaFn,
-    /// Its meaning.
+    /// Description of the parameter in the OpenAPI document.
     pub description: &'static str,
 }
 
 /// Whether a request must have a parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Presence {
-    /// A request without it is rejected.
+    /// Requests without the parameter are rejected.
     Required,
-    /// It has a default, or only some requests need it.
+    /// The parameter has a default, or only some requests need it.
     Optional,
-    /// The handler reads it, but the document omits it: an alias, or a parameter without an effect on this route.
+    /// The handler reads the parameter, but the OpenAPI document omits it: an alias, or a parameter without
+    /// an effect on this route.
     Hidden,
     /// An optional file in a multipart form.
     Upload,
@@ -67,7 +68,7 @@ pub enum Presence {
 pub enum Response {
     /// A JSON document.
     Json(SchemaFn),
-    /// One JSON value on each line.
+    /// JSON Lines: one JSON value per line.
     JsonLines(SchemaFn),
     /// Content of this media type.
     Media(&'static str),
@@ -75,8 +76,9 @@ pub enum Response {
     Redirect,
 }
 
-/// True for the routes that must have a description: those that Nacos does not have, and the login that they need.
-pub fn is_described(route: &Route) -> bool {
+/// True for the routes that must have an OpenAPI description: those that Nacos does not have, and the login
+/// that they need.
+pub fn requires_description(route: &Route) -> bool {
     route.path.contains("/rnacos") || route.path == "/v3/auth/user/login"
 }
 
@@ -85,25 +87,25 @@ pub fn error_schema(generator: &mut SchemaGenerator) -> Schema {
     CodedJson::<String, Option<String>>::json_schema(generator)
 }
 
-/// A value in the envelope of API v3.
-pub(super) const fn data<T: JsonSchema>() -> Response {
+/// Describes a JSON response in the API v3 envelope.
+pub(super) const fn v3_json<T: JsonSchema>() -> Response {
     Response::Json(CodedJson::<String, T>::json_schema)
 }
 
-/// A value without an envelope.
+/// Describes a JSON response without an envelope.
 pub(super) const fn json<T: JsonSchema>() -> Response {
     Response::Json(SchemaGenerator::subschema_for::<T>)
 }
 
-/// One value on each line.
+/// Describes a JSON Lines response.
 pub(super) const fn json_lines<T: JsonSchema>() -> Response {
     Response::JsonLines(SchemaGenerator::subschema_for::<T>)
 }
 
 /// The type of a parameter whose value is `T`, encoded as JSON.
-pub(super) struct Encoded<T>(PhantomData<T>);
+pub(super) struct JsonEncoded<T>(PhantomData<T>);
 
-impl<T: JsonSchema> JsonSchema for Encoded<T> {
+impl<T: JsonSchema> JsonSchema for JsonEncoded<T> {
     fn inline_schema() -> bool {
         true
     }
@@ -120,19 +122,19 @@ impl<T: JsonSchema> JsonSchema for Encoded<T> {
 
 /// The parameters that the handler of an operation has read in this process, whether or not the requests had them.
 pub fn parameters_read(operation: &Operation) -> BTreeSet<String> {
-    Recorder::new(operation.verb.as_str(), operation.path).names()
+    ParameterRecorder::new(operation.method.as_str(), operation.path).names()
 }
 
-/// Starts recording the parameters of a described route. Call it just before the handler, because access control also
-/// reads parameters.
+/// Starts recording the parameters of a route that has an OpenAPI description. Call it just before the
+/// handler, because access control also reads parameters.
 pub(super) fn record_parameters(mut call: Call<'_>) -> Call<'_> {
-    if is_described(call.route) {
-        call.params.recorder = Recorder::new(call.route.verb.as_str(), call.route.path);
+    if requires_description(call.route) {
+        call.params.recorder = ParameterRecorder::new(call.route.method.as_str(), call.route.path);
     }
     call
 }
 
-/// Defines parameters, one on each line: presence, name, type and description.
+/// Defines parameters, one per line: presence, name, type and description.
 macro_rules! parameters {
     ($($presence:ident $name:literal: $type:ty, $description:literal;)*) => {
         &[$($crate::http::openapi::Parameter {
@@ -153,7 +155,7 @@ macro_rules! operations {
         $verb:ident $path:literal $id:ident $(($body:ty))? $([$($group:ident),+])? $({$($own:tt)+})? => $response:expr;
     )*) => {
         &[$($crate::http::openapi::Operation {
-            verb: $crate::http::routes::Verb::$verb,
+            method: $crate::http::routes::Verb::$verb,
             path: $path,
             id: stringify!($id),
             description: &[$($line),+],
@@ -169,10 +171,10 @@ pub(super) use operations;
 #[rustfmt::skip]
 pub(super) const PAGE: &[Parameter] = parameters! {
     Optional "pageNo": u32, "Page number, starting at 1.";
-    Optional "pageSize": u32, "Number of items in a page. The default is 100.";
+    Optional "pageSize": u32, "Number of items per page. The default is 100.";
 };
 
-/// A namespace that is parsed as part of the name of a config.
+/// The namespace parameter, for routes that parse it as part of a config name.
 #[rustfmt::skip]
 pub(super) const NAMESPACE: &[Parameter] = parameters! {
     Optional "namespaceId": String, "The namespace. The default is `public`.";

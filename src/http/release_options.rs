@@ -1,15 +1,16 @@
-//! Release options in the parameters of a request whose body has a Nacos format: imports, clones and the AI registry.
-//! The parameters have the same names as the fields of `/v3/console/rnacos/releases`.
+//! Parses release options (such as dry run or proposal) from the parameters of a request whose body has a
+//! Nacos format: imports, clones and the AI registry. The parameters have the same names as the fields of
+//! `/v3/console/rnacos/releases`.
 
 use super::routes::Call;
 use crate::service::Caller;
-use crate::service::base::routing::{MultiPartRelease, ProposalOptions};
+use crate::service::base::release_options::{MultiPartRelease, ProposalOptions};
 use engine::error::{Error, Result};
 
 impl Call<'_> {
     /// The caller of a route that can only publish immediately. Other release options are rejected, because ignoring
     /// them would publish a change that was meant as a dry run.
-    pub(super) fn immediate_caller(&self) -> Result<Caller> {
+    pub(super) fn caller_for_immediate_publish(&self) -> Result<Caller> {
         let is_set = |name| {
             self.params
                 .get(name)
@@ -36,13 +37,13 @@ impl Call<'_> {
         let (params, mut caller) = (&self.params, self.caller());
         let at_ms = params.number("atMs", "long")?;
         let is_proposed = params.flag("propose")?.unwrap_or(false) || at_ms.is_some();
-        let routing = &mut caller.routing;
+        let routing = &mut caller.release_options;
         params
             .get("reason")
             .unwrap_or_default()
             .clone_into(&mut routing.reason);
         routing.is_dry_run = params.flag("dryRun")?.unwrap_or(false);
-        routing.series = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
+        routing.multi_part = Some(MultiPartRelease::from_id(params.number("partOf", "long")?));
         routing.proposal = is_proposed.then_some(ProposalOptions {
             at_ms,
             replaces: None,

@@ -9,8 +9,8 @@ use http::{HeaderMap, Response, StatusCode};
 use http_body_util::Full;
 use serde::{Serialize, Serializer};
 
-use super::content::{Content, PartWriter};
-use crate::api_code::quoted;
+use super::response_body::{ChunkWriter, Content};
+use crate::api_code::truncate_input;
 
 /// A response that has not been sent yet.
 pub(super) type Reply = Response<Content>;
@@ -29,7 +29,7 @@ const X_CONTENT_TYPE_OPTIONS: HeaderName = HeaderName::from_static("x-content-ty
 
 /// A response with a body and its content type.
 pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body: impl Into<Bytes>) -> Reply {
-    let mut reply = Response::new(Content::Whole(Full::new(body.into())));
+    let mut reply = Response::new(Content::Full(Full::new(body.into())));
     *reply.status_mut() = status;
     if let Some(content_type) = content_type {
         reply.headers_mut().insert(CONTENT_TYPE, content_type);
@@ -41,17 +41,17 @@ pub(super) fn reply(status: StatusCode, content_type: Option<HeaderValue>, body:
     reply
 }
 
-/// Status 200 with text.
+/// Builds a 200 response with a plain-text body.
 pub(super) fn text(body: impl Into<Bytes>) -> Reply {
     reply(StatusCode::OK, Some(TEXT), body)
 }
 
-/// Status 200 with a JSON value.
+/// Builds a 200 response with a JSON body.
 pub(super) fn json(content_type: HeaderValue, value: &impl Serialize) -> Reply {
     json_with_status(StatusCode::OK, content_type, value)
 }
 
-/// A JSON value with any status.
+/// Builds a JSON response with the given status.
 pub(super) fn json_with_status(
     status: StatusCode,
     content_type: HeaderValue,
@@ -65,32 +65,32 @@ pub(super) fn json_with_status(
     }
 }
 
-/// A result with an explicit code, for errors that have a different code elsewhere or none.
+/// A response with an explicit Nacos result code, for errors whose usual code differs or is undefined.
 pub(super) fn with_result_code(status: StatusCode, code: i32, message: &str, data: impl Serialize) -> Reply {
     json_with_status(status, JSON, &CodedJson { code, message, data })
 }
 
-/// Status 200 with one JSON value on each line, sent while `write` runs.
-pub(super) fn json_lines(write: impl FnOnce(&mut PartWriter) -> io::Result<()> + Send + 'static) -> Reply {
+/// Builds a 200 response with a JSON Lines body, which is streamed while `write` runs.
+pub(super) fn json_lines(write: impl FnOnce(&mut ChunkWriter) -> io::Result<()> + Send + 'static) -> Reply {
     with_content(JSON_LINES, Content::from_writer(write))
 }
 
-/// Status 200 with a complete or streamed body.
+/// Builds a 200 response with a complete or streamed body.
 pub(super) fn with_content(content_type: HeaderValue, content: Content) -> Reply {
     let mut reply = Response::new(content);
     reply.headers_mut().insert(CONTENT_TYPE, content_type);
     reply
 }
 
-/// Status 200 with a body that consists of these buffers. They are not copied.
+/// Builds a 200 response with a body that consists of these buffers. They are not copied.
 pub(super) fn with_buffers(content_type: HeaderValue, pieces: impl IntoIterator<Item = Bytes>) -> Reply {
     let pieces = pieces.into_iter().filter(|piece| !piece.is_empty());
-    with_content(content_type, Content::Pieces(pieces.collect()))
+    with_content(content_type, Content::Buffers(pieces.collect()))
 }
 
-/// Status 200 with these headers.
+/// Builds a 200 response with the given headers.
 pub(super) fn with_headers(headers: HeaderMap, body: Bytes) -> Reply {
-    let mut reply = Response::new(Content::Whole(Full::new(body)));
+    let mut reply = Response::new(Content::Full(Full::new(body)));
     *reply.headers_mut() = headers;
     reply
 }
@@ -122,7 +122,7 @@ pub(super) fn add_warning_header(headers: &mut HeaderMap, warning: &str) {
 }
 
 /// Prevents proxies and clients from caching the response.
-pub(super) fn no_cache(headers: &mut HeaderMap) {
+pub(super) fn disable_caching(headers: &mut HeaderMap) {
     headers.insert(PRAGMA, HeaderValue::from_static("no-cache"));
     headers.insert(EXPIRES, HeaderValue::from_static("Thu, 01 Jan 1970 00:00:00 GMT"));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-cache,no-store"));
@@ -134,7 +134,7 @@ pub(super) fn no_cache(headers: &mut HeaderMap) {
 pub(super) struct CodedJson<Message, Data> {
     /// 200 (Nacos 1) or 0 (Nacos 2 and 3) means success; see `api_code` for others.
     pub code: i32,
-    /// Short message for the code.
+    /// Short message for the Nacos result code.
     pub message: Message,
     /// The value, or a detailed error message.
     pub data: Data,
@@ -178,7 +178,7 @@ impl<Items: Iterator<Item: Serialize> + Clone> Serialize for LazyList<Items> {
     }
 }
 
-/// An error in the format of the Java server's framework.
+/// An error in the format of Spring's error page, which Nacos uses.
 pub(super) fn spring_error(
     status: StatusCode,
     content_type: HeaderValue,
@@ -198,7 +198,7 @@ pub(super) fn spring_error(
         status: status.as_u16(),
         error: status.canonical_reason().unwrap_or_default(),
         message,
-        path: quoted(path),
+        path: truncate_input(path),
     };
     json_with_status(status, content_type, &body)
 }

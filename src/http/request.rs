@@ -23,7 +23,7 @@ pub(super) struct Request {
     pub headers: HeaderMap,
     /// Body of the request.
     pub body: Bytes,
-    /// The file of a large form. `body` then contains an empty file in its place.
+    /// The uploaded file of a large form, stored on disk. `body` then contains an empty file in its place.
     pub upload: Option<Upload>,
     /// The query of a very long request line, which does not fit into a [`Uri`].
     pub long_query: Option<Bytes>,
@@ -76,18 +76,18 @@ impl Request {
     /// # Errors
     /// The segment cannot be decoded.
     pub(super) fn last_segment(&self) -> Result<String> {
-        self.segment(0)
+        self.segment_from_end(0)
     }
 
     /// A decoded path segment, counted from the end; the last one has index 0.
     ///
     /// # Errors
     /// The segment cannot be decoded.
-    pub(super) fn segment(&self, from_behind: usize) -> Result<String> {
+    pub(super) fn segment_from_end(&self, from_behind: usize) -> Result<String> {
         let path = self.uri.path();
         let path = path.strip_suffix('/').unwrap_or(path);
         let segment = path.rsplit('/').nth(from_behind).unwrap_or_default();
-        // Only in forms does a plus stand for a space.
+        // A `+` means a space only in forms, not in paths.
         let decoded = form::decode(segment.replace('+', "%2B").as_bytes()).map(std::borrow::Cow::into_owned);
         decoded.map_err(|broken| Error::Invalid(broken.to_string()))
     }
@@ -107,7 +107,7 @@ impl Request {
 
     /// Name of the application, as sent by the client; may be empty. Unlike other headers, it may contain non-ASCII
     /// characters.
-    pub(super) fn application(&self) -> &str {
+    pub(super) fn application_name(&self) -> &str {
         let name = self.raw_header("client-appname");
         name.and_then(|name| std::str::from_utf8(name.as_bytes()).ok())
             .unwrap_or_default()
@@ -118,17 +118,17 @@ impl Request {
     /// else that of the connection. The client can then choose it freely, so it must not be used for access control.
     pub(super) fn client_ip(&self) -> String {
         let address = match self.proxying {
-            ProxyInfo::Unchecked => match self.claimed_ip() {
+            ProxyInfo::Unchecked => match self.client_ip_from_headers() {
                 Some(claimed) => return claimed.to_owned(),
                 None => self.peer.ip(),
             },
             ProxyInfo::Forwarded(address) => address,
-            ProxyInfo::Direct | ProxyInfo::Translated => self.peer.ip(),
+            ProxyInfo::Direct | ProxyInfo::Nat => self.peer.ip(),
         };
         address.to_canonical().to_string()
     }
 
-    fn claimed_ip(&self) -> Option<&str> {
+    fn client_ip_from_headers(&self) -> Option<&str> {
         let forwarded = self
             .header("x-forwarded-for")
             .and_then(|list| list.split(',').next());
@@ -136,14 +136,13 @@ impl Request {
         claimed.filter(|ip| !ip.is_empty() && ip.len() <= 128)
     }
 
-    /// The address to which notifications may be sent. `claimed` is the address that the client reports. It is only
-    /// used behind a trusted NAT gateway; otherwise any client could direct notifications to other machines.
+    /// The address to which UDP notifications may be sent. `claimed` is the address that the client reports.
+    /// It is only used behind a trusted NAT gateway; otherwise any client could direct notifications to other
+    /// machines.
     pub(super) fn notification_address(&self, claimed: &str) -> IpAddr {
         match self.proxying {
             ProxyInfo::Forwarded(address) => address,
-            ProxyInfo::Translated => {
-                domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip())
-            }
+            ProxyInfo::Nat => domain::model::address::parse_ip(claimed.trim()).unwrap_or(self.peer.ip()),
             ProxyInfo::Unchecked | ProxyInfo::Direct => self.peer.ip(),
         }
     }
@@ -169,7 +168,7 @@ pub(super) fn strip_context_path(path: &str) -> &str {
 pub(super) mod tests {
     use super::*;
 
-    pub(crate) fn request(
+    pub(crate) fn test_request(
         method: Method,
         uri: &str,
         headers: &[(&'static str, &str)],
@@ -195,19 +194,19 @@ pub(super) mod tests {
     fn only_form_bodies_provide_parameters() {
         let form = [("content-type", "Application/X-WWW-form-urlencoded; charset=UTF-8")];
         assert_eq!(
-            request(Method::POST, "/", &form, "a=1")
+            test_request(Method::POST, "/", &form, "a=1")
                 .params()
                 .unwrap()
                 .get("a"),
             Some("1")
         );
         assert_eq!(
-            request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
+            test_request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
             Some("1")
         );
         let json = [("content-type", "application/json")];
         assert_eq!(
-            request(Method::POST, "/?b=2", &json, "a=1")
+            test_request(Method::POST, "/?b=2", &json, "a=1")
                 .params()
                 .unwrap()
                 .get("a"),
@@ -215,14 +214,14 @@ pub(super) mod tests {
         );
         let parts = [("content-type", "multipart/form-data; boundary=b")];
         let body = "--b\r\nContent-Disposition: form-data; name=a\r\n\r\n1&c=%zz\r\n--b--";
-        let request = request(Method::DELETE, "/?b=2", &parts, body);
+        let request = test_request(Method::DELETE, "/?b=2", &parts, body);
         let params = request.params().expect("a form");
         assert_eq!((params.get("a"), params.get("b")), (Some("1&c=%zz"), Some("2")));
     }
 
     #[test]
     fn last_path_segment_is_decoded() {
-        let last = |uri: &str| request(Method::GET, uri, &[], "").last_segment();
+        let last = |uri: &str| test_request(Method::GET, uri, &[], "").last_segment();
         assert_eq!(last("/a/g%40%40s?x=1"), Ok("g@@s".to_owned()));
         assert_eq!(last("/a/b+c/"), Ok("b+c".to_owned()));
         assert!(last("/a/%f").is_err());
@@ -231,7 +230,7 @@ pub(super) mod tests {
 
     #[test]
     fn client_ip_prefers_forwarding_headers() {
-        let ip = |headers: &[(&'static str, &str)]| request(Method::GET, "/", headers, "").client_ip();
+        let ip = |headers: &[(&'static str, &str)]| test_request(Method::GET, "/", headers, "").client_ip();
         assert_eq!(ip(&[]), "10.0.0.9");
         assert_eq!(ip(&[("x-real-ip", "10.1.1.1")]), "10.1.1.1");
         assert_eq!(
@@ -247,7 +246,7 @@ pub(super) mod tests {
     #[test]
     fn notification_address_comes_from_connection_or_trusted_proxy() {
         let headers = [("x-forwarded-for", "10.2.2.2")];
-        let mut request = request(Method::GET, "/", &headers, "");
+        let mut request = test_request(Method::GET, "/", &headers, "");
         let mut seen = |proxying: ProxyInfo| {
             request.proxying = proxying;
             (
@@ -258,7 +257,7 @@ pub(super) mod tests {
         let pair = |client: &str, reachable: &str| (client.to_owned(), reachable.to_owned());
         assert_eq!(seen(ProxyInfo::Unchecked), pair("10.2.2.2", "10.0.0.9"));
         assert_eq!(seen(ProxyInfo::Direct), pair("10.0.0.9", "10.0.0.9"));
-        assert_eq!(seen(ProxyInfo::Translated), pair("10.0.0.9", "10.3.3.3"));
+        assert_eq!(seen(ProxyInfo::Nat), pair("10.0.0.9", "10.3.3.3"));
         let forwarded = ProxyInfo::Forwarded(IpAddr::from([10, 4, 4, 4]));
         assert_eq!(seen(forwarded), pair("10.4.4.4", "10.4.4.4"));
     }

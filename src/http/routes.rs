@@ -12,20 +12,20 @@ use super::request::Request;
 use crate::service::Services;
 use crate::service::access::Identity;
 use crate::service::base::caller::Authorization;
-use crate::service::clients::expensive::LIST_RESERVATION_BYTES;
+use crate::service::clients::expensive_reads::LIST_RESERVATION_BYTES;
 use engine::error::Result;
 
-/// A route.
+/// An entry in the HTTP routing table.
 #[derive(Clone, Copy, Debug)]
 pub struct Route {
-    /// Method.
-    pub verb: Verb,
+    /// HTTP method of the route.
+    pub method: Verb,
     /// Path, without the prefix `/nacos`.
     pub path: &'static str,
     /// Permission that a client needs.
     pub access: Access,
     /// Data that the node must have before it can serve the route.
-    pub(super) needs: RequiredData,
+    pub(super) required_data: RequiredData,
     /// Format of responses and errors, and names of parameters.
     pub(super) dialect: Dialect,
     pub(super) handler: Handler,
@@ -35,7 +35,7 @@ impl Route {
     /// True for the routes that load balancers and orchestrators check.
     pub(super) fn is_probe(&self) -> bool {
         let ends = ["/health", "/liveness", "/readiness", "/health/server"];
-        self.verb == Verb::Get
+        self.method == Verb::Get
             && self.access == Access::Open
             && ends.iter().any(|end| self.path.ends_with(end))
     }
@@ -44,7 +44,7 @@ impl Route {
     /// two values, as Nacos 3.3 does, because the first value might name a resource that the client wants to keep.
     pub(super) fn rejects_ambiguous_params(&self) -> bool {
         let copies = ["/clone", "/import", "/export", "/export2"];
-        let is_chosen = self.verb == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
+        let is_chosen = self.method == Verb::Delete || copies.iter().any(|end| self.path.ends_with(end));
         self.dialect == Dialect::V3 && is_chosen
     }
 }
@@ -52,11 +52,14 @@ impl Route {
 /// Data that a node must have before it can serve a route.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum RequiredData {
-    /// The replicated state. A starting or lagging node waits until it has caught up, or responds with 503.
+    /// The route needs the replicated state. A starting or lagging node waits until it has caught up, or
+    /// responds with 503.
     Log,
-    /// Everything that the leader has committed. For writes that compare with the state first.
+    /// The route needs all entries that the leader has committed. For writes that first compare with the
+    /// stored data.
     Leader,
-    /// The service registry. A starting node rejects reads. Operators can limit these requests.
+    /// The route needs the service registry. A starting node rejects reads. Operators can limit these
+    /// requests.
     Registry,
     /// The route needs no data.
     Nothing,
@@ -130,8 +133,8 @@ pub enum Access {
     OwnPassword,
 }
 
-/// A request as passed to a handler. `names` has its methods for the names in the request, `guard` those for
-/// permissions.
+/// A request as passed to a handler. The `names` module adds methods that parse resource names, and `guard`
+/// adds permission checks.
 pub(super) struct Call<'a> {
     /// The service layer.
     pub(super) services: &'a Arc<Services>,
@@ -141,16 +144,16 @@ pub(super) struct Call<'a> {
     pub(super) request: &'a Request,
     /// The parameters of query and form body, parsed once.
     pub(super) params: Params<'a>,
-    /// The client. [`Identity::Nobody`] if the area of the route requires no authentication.
-    pub(super) who: Identity,
+    /// The identity of the client. [`Identity::Anonymous`] if the route requires no authentication.
+    pub(super) identity: Identity,
     /// How long the request waited for admission.
-    pub(super) waited: Duration,
-    /// See [`crate::service::Caller::authorization`].
+    pub(super) queue_time: Duration,
+    /// The authorization that is passed to the service layer as [`crate::service::Caller::authorization`].
     pub(super) authorization: Option<Authorization>,
 }
 
 impl Call<'_> {
-    /// The response to a query, in the format of the route.
+    /// Responds with a value, in the format of the route.
     pub(super) fn reply(&self, value: impl Serialize) -> Result<HandlerOutput> {
         Ok(HandlerOutput::Ready(self.route.dialect.reply(value)))
     }
@@ -187,12 +190,12 @@ impl Call<'_> {
         )
     }
 
-    /// The response to a successful change, in the format of the route.
+    /// The response to a successful write, in the format of the route.
     pub(super) fn reply_success(&self, value: impl Serialize) -> Result<HandlerOutput> {
         Ok(HandlerOutput::Ready(self.route.dialect.success_reply(value)))
     }
 
-    /// Waits for a change and then responds like [`Call::done`].
+    /// Waits for a write to complete and then responds like [`Call::reply_success`].
     pub(super) fn await_and_reply_success(
         &self,
         change: impl Future<Output = Result<()>> + Send + 'static,
@@ -205,7 +208,8 @@ impl Call<'_> {
         }))
     }
 
-    /// True for a web console route. Some of them return an empty response where other tools get an error.
+    /// True for a web console route. Some console routes return an empty response where the admin API returns
+    /// an error.
     pub(super) fn is_for_console(&self) -> bool {
         self.route.path.starts_with("/v3/console/")
     }
@@ -214,14 +218,14 @@ impl Call<'_> {
 /// A handler parses the parameters, calls the service layer and renders the response.
 pub(super) type Handler = fn(Call<'_>) -> Result<HandlerOutput>;
 
-/// Defines routes, one on each line: method, path, required permission, required data, API version, and handler.
+/// Defines routes, one per line: method, path, required permission, required data, API version, and handler.
 macro_rules! rows {
     ($($verb:ident $path:literal $access:ident $needs:ident $dialect:ident $handler:path;)*) => {
         &[$($crate::http::routes::Route {
-            verb: $crate::http::routes::Verb::$verb,
+            method: $crate::http::routes::Verb::$verb,
             path: $path,
             access: $crate::http::routes::Access::$access,
-            needs: $crate::http::routes::RequiredData::$needs,
+            required_data: $crate::http::routes::RequiredData::$needs,
             dialect: $crate::http::dialect::Dialect::$dialect,
             handler: $handler,
         },)*]

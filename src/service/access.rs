@@ -11,15 +11,15 @@ pub mod audit;
 pub mod bugs;
 pub mod cluster_wide;
 pub mod connection_credentials;
-pub mod effective;
+pub mod effective_permissions;
 pub mod external_accounts;
-mod failures;
 mod local_commands;
 mod local_tokens;
+mod login_limiter;
 pub mod logins;
 mod passwords;
 mod permissions;
-pub mod review;
+pub mod permission_recheck;
 pub mod sso;
 pub(super) mod tokens;
 pub mod unauthorized_requests;
@@ -32,9 +32,9 @@ use std::time::Duration;
 
 pub use crate::service::base::caller::{ApiArea, Identity};
 use crate::service::base::caller::{Authorization, LoginRequirement};
-use crate::service::base::freshness::ReadIndexBatcher;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::read_index::ReadIndexBatcher;
 use accounts::Accounts;
 pub use domain::access::AccessDenied;
 use domain::access::{
@@ -43,7 +43,7 @@ use domain::access::{
 use domain::state::{Feature, Reader};
 use engine::clock;
 use engine::settings::{self, Guarded};
-use failures::LoginFailureLimiter;
+use login_limiter::LoginFailureLimiter;
 use logins::LoginHistory;
 use passwords::PasswordVerifier;
 pub use permissions::CallerPermissions;
@@ -62,19 +62,19 @@ pub struct Access {
     pub accounts: Accounts,
     log: ReplicatedLog,
     state: Arc<Reader>,
-    /// Coalesces the queries to the leader that precede denials.
-    freshness: ReadIndexBatcher,
+    /// Batches the ReadIndex requests with which this node catches up before it denies a request.
+    read_index: ReadIndexBatcher,
     settings: settings::Access,
     tokens: TokenCache,
     passwords: PasswordVerifier,
     failures: LoginFailureLimiter,
     /// Requests that were rejected, or would be if logins were required.
-    pub observed: UnauthorizedRequestLog,
+    pub unauthorized_requests: UnauthorizedRequestLog,
     logins: LoginHistory,
     /// Tokens for the command line on this machine.
-    tickets: local_tokens::LocalTokens,
+    local_tokens: local_tokens::LocalTokens,
     /// Authenticates external accounts.
-    company: external_accounts::ExternalAuthenticator,
+    external_auth: external_accounts::ExternalAuthenticator,
 }
 
 /// The unverified credentials that a client sends.
@@ -109,25 +109,25 @@ impl Access {
     pub fn new(
         shared: &SharedDependencies,
         settings: settings::Access,
-        company: external_accounts::ExternalAuthenticator,
+        external_auth: external_accounts::ExternalAuthenticator,
     ) -> Access {
         Access {
             accounts: Accounts::new(shared, &settings),
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
-            freshness: ReadIndexBatcher::default(),
+            read_index: ReadIndexBatcher::default(),
             tokens: TokenCache::default(),
             passwords: PasswordVerifier::new(),
             failures: LoginFailureLimiter::new(settings.failures_per_minute),
-            observed: UnauthorizedRequestLog::default(),
+            unauthorized_requests: UnauthorizedRequestLog::default(),
             logins: LoginHistory::default(),
-            tickets: local_tokens::LocalTokens::default(),
-            company,
+            local_tokens: local_tokens::LocalTokens::default(),
+            external_auth,
             settings,
         }
     }
 
-    /// True if requests of this area are checked.
+    /// Whether requests to this API area require authentication.
     pub fn requires_auth(&self, area: ApiArea) -> bool {
         match self.login_requirement(area) {
             LoginRequirement::Never => false,
@@ -156,11 +156,12 @@ impl Access {
         }
     }
 
-    /// Runs the access check of a request that may write. `check` also returns whether the request uses a password
-    /// instead of a token. The result identifies the access data that the check used, for [`Caller::authorization`].
+    /// Runs the access check of a request that may write. `check` also returns whether the request uses a
+    /// password instead of a token. The returned authorization identifies the access control data that the
+    /// check used, for [`Caller::authorization`].
     ///
     /// [`Caller::authorization`]: crate::service::Caller::authorization
-    pub(crate) async fn authorize<Refusal, Check>(
+    pub(crate) async fn authorize_write<Refusal, Check>(
         &self,
         area: ApiArea,
         check: impl Fn() -> Check,
@@ -175,8 +176,8 @@ impl Access {
             if requirement == LoginRequirement::Never {
                 return Ok((who, None));
             }
-            // The check reads the access data several times. If the data changed in between, the check may have mixed
-            // revisions.
+            // The check reads the access control data several times. If the data changed in between, the
+            // check may have mixed revisions.
             if directory.revision() == self.state.access_revision() {
                 return Ok((
                     who,
@@ -205,11 +206,11 @@ impl Access {
         self.requires_auth(ApiArea::Access) && !self.state.access_directory().is_initialized()
     }
 
-    /// Authenticates a client. Missing credentials yield [`Identity::Nobody`]; invalid ones are an error.
+    /// Authenticates a client. Missing credentials yield [`Identity::Anonymous`]; invalid ones are an error.
     ///
     /// # Errors
-    /// The reason for which the credentials were rejected.
-    pub async fn identify(
+    /// The credentials are invalid.
+    pub async fn authenticate(
         &self,
         credentials: &Credentials<'_>,
         from: IpAddr,
@@ -218,8 +219,8 @@ impl Access {
             return Ok(Identity::Server);
         }
         if let Some(token) = credentials.token {
-            if self.tickets.is_valid(token) {
-                return Ok(Identity::Machine);
+            if self.local_tokens.is_valid(token) {
+                return Ok(Identity::LocalCli);
             }
             return match TokenHash::from_token(token) {
                 Some(hash) => self.api_token_identity(&hash),
@@ -237,23 +238,23 @@ impl Access {
                 .check_password(user, password, from)
                 .await
                 .map(Identity::User),
-            None => Ok(Identity::Nobody),
+            None => Ok(Identity::Anonymous),
         }
     }
 
-    /// The identity that a token represents, whether or not logins are required. [`Identity::Nobody`] if the token is
+    /// The identity that a token represents, whether or not logins are required. [`Identity::Anonymous`] if the token is
     /// invalid.
     pub async fn token_identity(&self, token: Option<&str>, from: IpAddr) -> Identity {
         let credentials = Credentials {
             token,
             ..Credentials::default()
         };
-        self.identify(&credentials, from).await.unwrap_or_default()
+        self.authenticate(&credentials, from).await.unwrap_or_default()
     }
 
     /// True for administrators, and for the command line on this machine.
     pub fn is_administrator(&self, who: &Identity) -> bool {
-        *who != Identity::Nobody
+        *who != Identity::Anonymous
             && self
                 .check_permission(who, &AccessRequirement::Administrator)
                 .is_ok()
@@ -279,12 +280,12 @@ impl Access {
     ) -> Result<(), AccessDenied> {
         match (needs, who) {
             (AccessRequirement::Nothing, _)
-            | (_, Identity::Server | Identity::Machine | Identity::Follower) => {
+            | (_, Identity::Server | Identity::LocalCli | Identity::RegistrySync) => {
                 return Ok(());
             }
-            (_, Identity::Nobody) => return Err(self.unauthenticated_error()),
+            (_, Identity::Anonymous) => return Err(self.unauthenticated_error()),
             (AccessRequirement::Login, _) => return Ok(()),
-            (_, Identity::User(_) | Identity::Token(_) | Identity::Program(_)) => {}
+            (_, Identity::User(_) | Identity::Token(_) | Identity::OidcClient(_)) => {}
         }
         let directory = directory();
         let mut roles = who.roles(&directory);
@@ -309,14 +310,14 @@ impl Access {
     /// read nothing.
     ///
     /// # Errors
-    /// As [`Access::check_permission`].
+    /// Same as [`Access::check_permission`].
     pub fn visibility_filter(
         &self,
         who: &Identity,
         kind: Kind,
         namespace: Option<&str>,
     ) -> Result<VisibilityFilter, AccessDenied> {
-        if *who == Identity::Nobody {
+        if *who == Identity::Anonymous {
             return Err(self.unauthenticated_error());
         }
         let directory = self.state.access_directory();
@@ -325,13 +326,13 @@ impl Access {
             .ok_or(AccessDenied::NotAllowed)
     }
 
-    /// Call before rejecting a client with these credentials. The user, password or permission may have just been
-    /// changed through another node, so this node catches up with the leader, using one query for all waiting requests.
-    /// Returns whether the check must be repeated.
-    pub async fn should_recheck(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
+    /// Catches up with the leader before a client is rejected. The user, password or permission may have just
+    /// been changed through another node. All waiting requests share one ReadIndex. Returns whether the check
+    /// must be repeated.
+    pub async fn catch_up_before_denial(&self, credentials: &Credentials<'_>, denied: AccessDenied) -> bool {
         let may_change = match denied {
             AccessDenied::NotAllowed | AccessDenied::OnlyForApplications => true,
-            // A password was already checked against the leader's state.
+            // Password checks catch up with the leader by themselves, so they are not repeated.
             AccessDenied::NoUser | AccessDenied::Token(TokenError::Expired) => credentials.token.is_some(),
             AccessDenied::NoAdministrator => true,
             AccessDenied::NotLoggedIn
@@ -339,7 +340,7 @@ impl Access {
             | AccessDenied::TooManyFailures
             | AccessDenied::Locked
             | AccessDenied::NameTaken
-            | AccessDenied::CompanySilent
+            | AccessDenied::ProviderUnavailable
             | AccessDenied::NotStored
             | AccessDenied::Starting => false,
         };
@@ -351,8 +352,8 @@ impl Access {
         let round = |ends| self.log.consensus().read_index(ends);
         let deadline = clock::now() + CATCH_UP_TIMEOUT;
         let caught_up = self
-            .freshness
-            .wait_for_read_index(self.freshness.now(), deadline, round);
+            .read_index
+            .wait_for_read_index(self.read_index.read_point(), deadline, round);
         caught_up.await.is_ok()
     }
 

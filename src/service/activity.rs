@@ -9,7 +9,7 @@ use serde::Serialize;
 
 use super::access::CallerPermissions;
 use super::access::audit::{AuditFilter, AuditLogRow, SCANNED_ROWS_MAX, to_audit_log_row};
-use super::base::outcome::table_read_error;
+use super::base::error_mapping::table_read_error;
 use super::search::SearchPattern;
 use super::services::Services;
 use domain::access::{Kind, Resource, VisibilityFilter};
@@ -21,14 +21,15 @@ use domain::model::{Attributes, ConfigKey, NamespaceId, PageRequest};
 use domain::state::Record;
 use engine::error::Result;
 
-/// Maximum time between rows of one AI registry entry that are merged into one change, in milliseconds.
+/// Maximum time between audit log rows of one AI registry entry that are merged into one change, in
+/// milliseconds.
 const MERGE_WINDOW_MS: u64 = 2_000;
 
-/// The search stops after this many consecutive rows that are too old. Isolated ones come from a node with a wrong
-/// clock.
+/// A search stops after this many consecutive audit log rows that are older than its time range. A few
+/// out-of-order rows can come from a node with a wrong clock.
 const CONSECUTIVE_OLD_ROWS_MAX: usize = 1_000;
 
-/// Number of rows that an export reads at a time.
+/// Number of audit log rows that an export reads at a time.
 const EXPORT_BATCH_SIZE: usize = 1_000;
 
 /// Filter for the activity feed. An empty field matches all rows.
@@ -37,7 +38,7 @@ pub struct ActivityFilter {
     /// Filter by user, action, target and time.
     pub audit: AuditFilter,
     /// Substring of the target, the user, the address, the reason, or the name of an AI registry entry.
-    pub part: SearchPattern,
+    pub search: SearchPattern,
     /// Namespace to match; `None` for all namespaces.
     pub namespace: Option<NamespaceId>,
     /// Resource kinds to include.
@@ -81,13 +82,13 @@ pub struct ActivityEntry {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct ActivityPage {
     items: Vec<ActivityEntry>,
-    /// Cursor for the next page, which starts below this row number; `None` if there are no more rows.
+    /// Cursor for the next page, which starts below this audit log row ID; `None` if there are no more rows.
     next: Option<u64>,
 }
 
 /// The resources that a caller may read.
 struct ReadScope<'a> {
-    rights: &'a CallerPermissions,
+    permissions: &'a CallerPermissions,
     is_administrator: bool,
     configs: VisibilityFilter,
     services: VisibilityFilter,
@@ -97,21 +98,22 @@ struct ReadScope<'a> {
 }
 
 impl Services {
-    /// Returns the newest matching changes that the caller may read, below the given row number if any. A page may be
-    /// short even though more follow; `next` is set in that case. Blocks the thread.
+    /// Returns the newest matching changes that the caller may read, below the given audit log row ID if any.
+    /// A page may be short even though more follow; `next` is set in that case. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
-    pub fn activity(
+    /// Reading from storage fails.
+    pub fn activity_feed(
         &self,
-        rights: &CallerPermissions,
+        permissions: &CallerPermissions,
         wanted: &ActivityFilter,
         below: Option<u64>,
         size: usize,
     ) -> Result<ActivityPage> {
-        let mut sight = ReadScope::for_caller(rights);
+        let mut sight = ReadScope::for_caller(permissions);
         let (mut page, mut looked_at, mut older, mut failed) = (ActivityPage::default(), 0, 0, Ok(()));
-        // The rows of one change are consecutive. The filter is applied once all of them have been read.
+        // The audit log rows of one change are consecutive. The filter is applied once all of them have been
+        // read.
         let mut open: Option<ActivityEntry> = None;
         let read = self.configs.state.for_each_audit_row(below, |number, record| {
             let is_older = wanted.audit.from_ms.is_some_and(|from| record.at_ms < from);
@@ -145,19 +147,19 @@ impl Services {
         failed.map(|()| page)
     }
 
-    /// Writes all changes of [`Services::activity`], as one line of JSON each.
+    /// Writes all changes of [`Services::activity_feed`], as one line of JSON each.
     ///
     /// # Errors
-    /// The tables cannot be read, or `out` fails.
+    /// Reading from storage fails, or writing to `out` fails.
     pub fn export_activity(
         &self,
-        rights: &CallerPermissions,
+        permissions: &CallerPermissions,
         wanted: &ActivityFilter,
         out: &mut impl Write,
     ) -> io::Result<()> {
         let mut below = None;
         loop {
-            let page = self.activity(rights, wanted, below, EXPORT_BATCH_SIZE);
+            let page = self.activity_feed(permissions, wanted, below, EXPORT_BATCH_SIZE);
             let page = page.map_err(io::Error::other)?;
             for change in &page.items {
                 serde_json::to_writer(&mut *out, change)?;
@@ -189,7 +191,7 @@ impl Services {
                 if let Some(name) = &name {
                     kind = StoredKind::from_config_group(group);
                     version = version_from_config_key(&key, name);
-                    shown_action = Some(ai_action(&key, action == Action::ConfigRemove));
+                    shown_action = Some(ai_action_name(&key, action == Action::ConfigRemove));
                 }
             }
             (StoredKind::Prompt | StoredKind::Skill, ..) => {
@@ -246,7 +248,8 @@ impl Services {
         Ok(newest.items.first().and_then(|row| of(&row.attributes)))
     }
 
-    /// Whether a non-administrator may see a row. `name` is the name of the row's AI registry entry.
+    /// Whether a non-administrator may see an audit log row. `name` is the name of the row's AI registry
+    /// entry.
     fn is_row_visible(
         &self,
         sight: &mut ReadScope<'_>,
@@ -262,22 +265,23 @@ impl Services {
             subject.item.map(|(group, name)| Resource {
                 group: Some(group),
                 name: Some(name),
-                ..Resource::all(kind, id.as_str())
+                ..Resource::all_in_namespace(kind, id.as_str())
             })
         };
         let shows_config = || item(Kind::Config).is_some_and(|config| sight.configs.is_visible(&config));
         Ok(match subject.kind {
             StoredKind::Config | StoredKind::Prompt | StoredKind::Skill => {
-                name.is_some_and(|name| sight.ai.is_visible(&Resource::ai(&id, Some(name)))) || shows_config()
+                name.is_some_and(|name| sight.ai.is_visible(&Resource::for_ai_resource(&id, Some(name)))) || shows_config()
             }
             StoredKind::Service | StoredKind::Override => {
                 item(Kind::Naming).is_some_and(|service| sight.services.is_visible(&service))
             }
             StoredKind::Proposal => {
                 let stored =
-                    Record::parse_proposal_number(target).map(|(id, _)| self.configs.state.proposal(id));
+                    Record::parse_proposal_id(target).map(|(id, _)| self.configs.state.proposal(id));
                 match stored.transpose().map_err(table_read_error)?.flatten() {
-                    // The reason of a proposal may mention any of its configs.
+                    // A proposal's reason may mention any config in it, so visibility depends on all of these
+                    // configs.
                     Some(proposal) => {
                         let is_read =
                             |one: &Resource<'_>| sight.configs.is_visible(one) || sight.ai.is_visible(one);
@@ -293,26 +297,26 @@ impl Services {
             _ => *sight
                 .namespaces
                 .entry(namespace.to_owned())
-                .or_insert_with(|| sight.rights.can_read_namespace(&id)),
+                .or_insert_with(|| sight.permissions.can_read_namespace(&id)),
         })
     }
 }
 
 impl ReadScope<'_> {
-    fn for_caller(rights: &CallerPermissions) -> ReadScope<'_> {
+    fn for_caller(permissions: &CallerPermissions) -> ReadScope<'_> {
         ReadScope {
-            rights,
-            is_administrator: rights.require_administrator().is_ok(),
-            configs: rights.visibility_filter_or_empty(Kind::Config),
-            services: rights.visibility_filter_or_empty(Kind::Naming),
-            ai: rights.visibility_filter_or_empty(Kind::Ai),
+            permissions,
+            is_administrator: permissions.require_administrator().is_ok(),
+            configs: permissions.visibility_filter_or_empty(Kind::Config),
+            services: permissions.visibility_filter_or_empty(Kind::Naming),
+            ai: permissions.visibility_filter_or_empty(Kind::Ai),
             namespaces: HashMap::new(),
         }
     }
 }
 
 impl ActivityEntry {
-    /// Merges the preceding row into this change, if it belongs to the same change of the same entry.
+    /// Merges the preceding audit log row into this feed entry, if both describe the same AI registry change.
     fn merge(&mut self, before: &ActivityEntry) -> bool {
         let (own, other) = (&self.row, &before.row);
         let is_near = own.at_ms.abs_diff(other.at_ms) <= MERGE_WINDOW_MS;
@@ -344,14 +348,18 @@ impl ActivityFilter {
         let ActivityEntry { row, name, .. } = change;
         let texts = [&row.target, &row.user, &row.address, &row.reason];
         let namespace = self.namespace.as_ref().map(NamespaceId::as_public_str);
-        // The registry creates these services for MCP servers. The row of the server already describes the change.
+        // Skip services that were created automatically for an MCP server: the server's own row already
+        // describes the change.
         let subject =
             AuditSubject::from_resource_string(change.kind, &row.target).and_then(|subject| subject.item);
         let is_made = change.kind == StoredKind::Service
             && subject.is_some_and(|(group, _)| group == mcp::MCP_ENDPOINT_GROUP);
         (!is_made || !self.audit.target.is_blank())
             && self.audit.matches(&row.user, &row.action, &row.target, row.at_ms)
-            && texts.into_iter().chain(name).any(|text| self.part.matches(text))
+            && texts
+                .into_iter()
+                .chain(name)
+                .any(|text| self.search.matches(text))
             && namespace.is_none_or(|wanted| change.namespace_id.as_deref() == Some(wanted))
             && (self.kinds.is_empty() || self.kinds.contains(&change.kind))
             && (self.name.is_none() || self.name == *name)
@@ -370,9 +378,9 @@ fn version_from_config_key(key: &ConfigKey, name: &str) -> Option<String> {
     version.map(str::to_owned)
 }
 
-/// Returns the action name for a change of an AI registry config. Tools and resources are also removed when a version
-/// is released again without them.
-fn ai_action(key: &ConfigKey, is_removed: bool) -> &'static str {
+/// Returns the action name for a change of an AI registry config. The tool and resource configs of an MCP
+/// server are also removed when a version is released again without them.
+fn ai_action_name(key: &ConfigKey, is_removed: bool) -> &'static str {
     let is_deleted = is_removed && ![mcp::MCP_TOOLS_GROUP, mcp::MCP_RESOURCES_GROUP].contains(&key.group());
     match (StoredKind::from_config_group(key.group()), is_deleted) {
         (StoredKind::Agent, true) => "agent.delete",

@@ -7,14 +7,14 @@ use std::time::Duration;
 use serde::Serialize;
 
 use super::access::tokens::constant_time_eq;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::shared::SharedDependencies;
 use domain::state::{Feature, Reader};
 pub use engine::backup::BackupScope;
 use engine::backup::Manifest;
 use engine::clock;
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 use engine::settings;
 
 /// Timeout for confirming with a quorum that this node is up to date.
@@ -27,7 +27,7 @@ pub struct Backups {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Directory, interval and number of backups to keep; `None` disables automatic backups.
-    plan: Option<settings::Backups>,
+    schedule: Option<settings::Backups>,
     /// Token with which a backup can be downloaded.
     token: Option<settings::Secret>,
     /// Whether unattended backups contain secrets.
@@ -58,7 +58,7 @@ impl Backups {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
-            plan: settings.backups.clone(),
+            schedule: settings.backups.clone(),
             token: settings.backup_token.clone(),
             with_secrets: true,
             results: Mutex::default(),
@@ -86,9 +86,9 @@ impl Backups {
     }
 
     /// Records a successful backup, or the error of a failed one.
-    pub fn record_result(&self, made: Result<(i64, u64), String>) {
+    pub fn record_result(&self, created: Result<(i64, u64), String>) {
         let mut results = self.lock();
-        match made {
+        match created {
             Ok((good_ms, bytes)) => {
                 (results.good_ms, results.bytes) = (good_ms, bytes);
                 results.failure.clear();
@@ -100,14 +100,14 @@ impl Backups {
         }
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let results = self.results();
-        // Without automatic backups there is no value, so that no alert about an old backup is raised.
-        let good_s = match &self.plan {
+        // Without automatic backups the metric is omitted, so that no stale-backup alert fires.
+        let good_s = match &self.schedule {
             Some(_) => results.good_ms as f64 / 1_000.0,
             None => f64::NAN,
         };
-        page.add_number(&names::BACKUP_TIME, &[], good_s);
+        page.add_float(&names::BACKUP_TIME, &[], good_s);
         page.add_integer(&names::BACKUP_FAILURES, &[], results.failures);
     }
 
@@ -117,7 +117,7 @@ impl Backups {
 
     /// Directory, interval and number of automatic backups.
     pub fn schedule(&self) -> Option<&settings::Backups> {
-        self.plan.as_ref()
+        self.schedule.as_ref()
     }
 
     /// Returns whether `given` is the backup token from the settings, and that token is long enough to be safe from
@@ -137,16 +137,16 @@ impl Backups {
     }
 
     /// Maximum size of a backup, in bytes.
-    pub fn bytes_max(&self) -> u64 {
+    pub fn max_backup_bytes(&self) -> u64 {
         self.state.stored_bytes()
     }
 
-    /// Checks for damage that would otherwise abort a backup partway.
+    /// Checks for corruption that would otherwise abort a backup partway.
     ///
     /// # Errors
-    /// A table of this node is damaged.
-    pub fn check_tables(&self) -> engine::error::Result<()> {
-        match self.state.verifier().latest_report().state.first() {
+    /// A table of this node is corrupt.
+    pub fn check_for_corruption(&self) -> engine::error::Result<()> {
+        match self.state.table_verifier().latest_report().state.first() {
             Some(damage) => Err(engine::error::Error::Unavailable(format!(
                 "this node cannot create a backup because a file is corrupt ({damage}): see `rnacos cluster status`"
             ))),
@@ -157,7 +157,7 @@ impl Backups {
     /// Writes a backup. Blocks on disk I/O and on `out`.
     ///
     /// # Errors
-    /// `out` fails, or the tables cannot be read.
+    /// Writing to `out` fails, or reading from storage fails.
     pub fn write(&self, is_current: bool, scope: BackupScope, out: impl io::Write) -> io::Result<()> {
         self.state.write_backup(out, scope, |point, feature_level| {
             let manifest = Manifest {
@@ -175,7 +175,7 @@ impl Backups {
                     with_secrets => Some(with_secrets),
                 },
             };
-            // Cannot fail for strings and numbers.
+            // Serialization cannot fail: the manifest contains only strings and numbers.
             serde_json::to_vec(&manifest).unwrap_or_default()
         })
     }

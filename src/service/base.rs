@@ -1,14 +1,14 @@
-//! The infrastructure that all use cases share: the caller, the log, and the state of this node.
+//! The infrastructure that all use cases share: the caller, the Raft log, and the state of this node.
 
 pub(super) mod bugs;
 pub mod caller;
+pub(super) mod dependencies;
 pub(super) mod documents;
 pub mod failure_log;
-pub(crate) mod freshness;
 pub mod log;
 pub mod node;
-pub(super) mod outcome;
+pub(super) mod error_mapping;
+pub(crate) mod read_index;
 pub mod readiness;
-pub mod routing;
-pub(super) mod shared;
+pub mod release_options;
 pub mod wall_clock;

@@ -9,7 +9,7 @@ pub mod notices;
 pub mod outages;
 mod replica;
 pub mod server_list;
-pub mod trends;
+pub mod load_history;
 
 use std::sync::Arc;
 
@@ -19,11 +19,11 @@ use self::consistency::ConsistencyCheck;
 use self::notices::Notices;
 use self::outages::MemberOutages;
 use self::server_list::ServerList;
-use self::trends::Trends;
+use self::load_history::Trends;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
 use super::base::readiness::Readiness;
-use super::base::shared::SharedDependencies;
 use super::clients::Clients;
 use super::metrics::Metrics;
 use super::peer_queries::PeerQuerier;
@@ -36,19 +36,19 @@ pub struct Cluster {
     state: Arc<Reader>,
     node: Arc<ThisNode>,
     /// Sends queries to the other members.
-    pub others: PeerQuerier,
+    pub peers: PeerQuerier,
     clients: Arc<Clients>,
     metrics: Arc<Metrics>,
     /// Whether replicated data may be served.
     pub readiness: Arc<Readiness>,
-    /// Notices about deadlines that require operator action.
+    /// Warnings that require operator action, such as expiring certificates.
     pub notices: Notices,
     /// Comparison of this node's state with that of other members.
-    agreement: ConsistencyCheck,
+    consistency: ConsistencyCheck,
     /// Load of this node over time.
     pub(super) trends: Trends,
     /// Periods during which other members were unreachable.
-    silences: MemberOutages,
+    outages: MemberOutages,
     /// Addresses of the members for clients.
     server_list: ServerList,
 }
@@ -65,19 +65,19 @@ impl Cluster {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             clients,
             metrics: Arc::clone(&shared.metrics),
             readiness: Arc::clone(&shared.readiness),
             notices,
-            agreement: ConsistencyCheck::new(Arc::clone(&shared.clock)),
+            consistency: ConsistencyCheck::new(Arc::clone(&shared.clock)),
             trends: Trends::default(),
-            silences: MemberOutages::default(),
+            outages: MemberOutages::default(),
             server_list,
         }
     }
 
-    /// See [`Readiness::run`].
+    /// Catches up with the leader after startup; see [`Readiness::run`].
     pub async fn catch_up_after_start(&self, committed: Index) {
         self.readiness
             .run(self.log.consensus(), self.log.write_timeout(), committed)

@@ -19,15 +19,15 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-pub use self::history::Histories;
+pub use self::history::ConfigHistoryReader;
 pub use self::listeners::ConfigListenerReports;
 use self::request::to_request_error;
-pub use self::request::{NewConfig, NewGray, RawConfigName};
+pub use self::request::{PublishRequest, NewGrayVersion, RawConfigName};
 use super::base::caller::Caller;
-use super::base::freshness::ReadIndexBatcher;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::table_read_error;
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::table_read_error;
+use super::base::read_index::ReadIndexBatcher;
 use super::metrics::Metrics;
 use super::namespace::Namespaces;
 use super::namespace::quota::Quotas;
@@ -71,7 +71,7 @@ impl ServedVersion {
         }
     }
 
-    /// The content.
+    /// Content of the served config version.
     pub fn content(&self) -> &bytes::Bytes {
         match self {
             ServedVersion::Formal(entry) => &entry.content,
@@ -92,10 +92,10 @@ impl ServedVersion {
 #[derive(Debug)]
 pub struct Configs {
     /// The version history of the configs.
-    pub history: Histories,
+    pub history: ConfigHistoryReader,
     /// Listener queries for operators.
     pub listeners: ConfigListenerReports,
-    /// Commits every change.
+    /// The release pipeline, which commits every config change.
     pub releases: Arc<Releases>,
     /// Quotas of groups and namespaces.
     pub quotas: Quotas,
@@ -104,7 +104,7 @@ pub struct Configs {
     namespaces: Namespaces,
     /// The configs that clients listen to.
     pub(super) push: Arc<ConfigPush>,
-    freshness: ReadIndexBatcher,
+    read_index: ReadIndexBatcher,
     metrics: Arc<Metrics>,
     /// Ends waiting requests at shutdown.
     stopping: Shutdown,
@@ -120,20 +120,20 @@ impl Configs {
         settings: settings::Config,
     ) -> Configs {
         Configs {
-            history: Histories {
+            history: ConfigHistoryReader {
                 state: Arc::clone(&shared.state),
             },
             listeners: ConfigListenerReports {
                 state: Arc::clone(&shared.state),
                 push: Arc::clone(&push),
-                others: shared.others.clone(),
+                peers: shared.peers.clone(),
             },
             releases,
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             namespaces: Namespaces::new(shared),
             push,
-            freshness: ReadIndexBatcher::default(),
+            read_index: ReadIndexBatcher::default(),
             quotas: Quotas::new(shared),
             metrics: Arc::clone(&shared.metrics),
             stopping: shared.stopping.clone(),
@@ -141,10 +141,10 @@ impl Configs {
         }
     }
 
-    /// See [`ReplicatedLog::catch_up`].
+    /// Waits until local config reads see every write that was acknowledged before this call.
     ///
     /// # Errors
-    /// Same as the underlying call.
+    /// No leader with a quorum responded in time.
     pub async fn catch_up(&self) -> Result<()> {
         self.log.catch_up().await
     }
@@ -159,15 +159,15 @@ impl Configs {
     ///
     /// # Errors
     /// The request is invalid; nothing was done.
-    pub fn prepare_publish(&self, mut new: NewConfig<'_>, caller: &Caller) -> Result<Publication> {
+    pub fn prepare_publish(&self, mut new: PublishRequest<'_>, caller: &Caller) -> Result<Publication> {
         let key = self.validated_key(&new)?;
         bugs::inject_publish_bug(&mut new);
         Ok(self.build_publication(key, new, caller))
     }
 
-    fn build_publication(&self, key: ConfigKey, new: NewConfig<'_>, caller: &Caller) -> Publication {
-        let variant = new.version_selector();
-        let NewConfig {
+    fn build_publication(&self, key: ConfigKey, new: PublishRequest<'_>, caller: &Caller) -> Publication {
+        let version = new.version_selector();
+        let PublishRequest {
             name: _,
             content,
             tag: _,
@@ -212,12 +212,12 @@ impl Configs {
             effect: given(effect),
             schema: given(schema),
             encrypted_data_key: owned(encrypted_data_key),
-            expectation: match cas_md5.map(str::trim) {
+            precondition: match cas_md5.map(str::trim) {
                 Some(text) if !text.is_empty() => cas_precondition(text),
                 _ => PublishPrecondition::None,
             },
-            variant,
-            earlier: Vec::new(),
+            version,
+            imported_history: Vec::new(),
             authorship: Authorship {
                 user: author.to_owned(),
                 message: owned(message),
@@ -231,7 +231,7 @@ impl Configs {
     }
 
     /// Validates a publish request, and returns the key of its config.
-    fn validated_key(&self, new: &NewConfig<'_>) -> Result<ConfigKey> {
+    fn validated_key(&self, new: &PublishRequest<'_>) -> Result<ConfigKey> {
         let name = new.name;
         name.check_characters()?;
         if name.data_id.is_none() || name.group.is_none() {
@@ -262,7 +262,7 @@ impl Configs {
     /// modified concurrently.
     ///
     /// # Errors
-    /// As [`Configs::prepare_publish`].
+    /// Same as [`Configs::prepare_publish`].
     pub fn prepare_metadata_update(
         &self,
         known: &EntryWithAuthor,
@@ -273,8 +273,8 @@ impl Configs {
         let entry = &known.entry;
         let content = String::from_utf8_lossy(&entry.content);
         let known =
-            NewConfig::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
-        let new = NewConfig {
+            PublishRequest::with_attributes(RawConfigName::from_key(&entry.key), content, &entry.attributes);
+        let new = PublishRequest {
             cas_md5: Some(entry.md5_hex.as_str()),
             description: description.or(known.description),
             config_tags: tags.map(Cow::Borrowed).or(known.config_tags),
@@ -285,20 +285,20 @@ impl Configs {
 
     /// Rejects names that are not allowed for new configs and gray versions. Existing ones with such names can still be
     /// changed.
-    fn check_names(&self, key: &ConfigKey, gray: Option<NewGray<'_>>) -> Result<()> {
-        if let Err(refusal) = reserved_names::check(key)
+    fn check_names(&self, key: &ConfigKey, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
+        if let Err(rejection) = reserved_names::check(key)
             && self.state.get(key).is_none()
         {
-            return Err(to_request_error(refusal));
+            return Err(to_request_error(rejection));
         }
         // Consoles derive the names of `label` gray versions from their rules, which may contain spaces.
         let may_have_blanks =
-            |gray: &NewGray<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
+            |gray: &NewGrayVersion<'_>| gray.kind == "label" && !reserved_names::is_dot_segment(gray.name);
         let gray = gray.filter(|gray| !may_have_blanks(gray));
         let checked = gray.map_or(Ok(()), |gray| reserved_names::check_gray_name(gray.name));
         match (gray, checked) {
-            (Some(gray), Err(refusal)) if self.state.gray_version(key, gray.name).is_none() => {
-                Err(to_request_error(refusal))
+            (Some(gray), Err(rejection)) if self.state.gray_version(key, gray.name).is_none() => {
+                Err(to_request_error(rejection))
             }
             _ => Ok(()),
         }
@@ -309,7 +309,7 @@ impl Configs {
     /// # Errors
     /// One of the addresses is not a valid client address. An existing gray version with the same rule can still be
     /// changed.
-    pub fn check_addresses(&self, key: &ConfigKey, gray: NewGray<'_>) -> Result<()> {
+    pub fn check_gray_rule_addresses(&self, key: &ConfigKey, gray: NewGrayVersion<'_>) -> Result<()> {
         let VersionSelector::Gray { name, rule } = gray.version_selector() else {
             return Ok(());
         };
@@ -326,7 +326,7 @@ impl Configs {
     }
 
     /// Rejects label-based gray versions until all nodes support them.
-    fn check_gray_feature_level(&self, gray: Option<NewGray<'_>>) -> Result<()> {
+    fn check_gray_feature_level(&self, gray: Option<NewGrayVersion<'_>>) -> Result<()> {
         let needed = match gray.map(|gray| RuleKind::from_name(gray.kind)) {
             Some(RuleKind::Label) => Feature::LabelGrayReleases.level(),
             Some(RuleKind::LabelTerms) => Feature::LabelTerms.level(),
@@ -383,7 +383,7 @@ impl Configs {
     pub fn removal_step(&self, key: ConfigKey, variant: &VersionSelector, caller: &Caller) -> Removal {
         Removal {
             key,
-            variant: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
+            gray_name: Some(variant.gray_name().to_owned()).filter(|_| *variant != VersionSelector::Formal),
             authorship: self.authorship(caller),
         }
     }
@@ -397,7 +397,7 @@ impl Configs {
     /// Removes configs by ID. Unknown IDs are ignored.
     ///
     /// # Errors
-    /// There are too many IDs; otherwise as [`Configs::remove`].
+    /// There are too many IDs; for other errors, see [`Configs::remove`].
     pub async fn remove_by_ids(&self, ids: &[ConfigId], caller: &Caller) -> Result<()> {
         if ids.len() > REMOVE_BATCH_MAX {
             return Err(Error::Invalid(format!(
@@ -423,13 +423,13 @@ impl Configs {
     }
 
     /// The beta version of a config.
-    pub fn beta(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
+    pub fn beta_version(&self, key: &ConfigKey) -> Option<Arc<Gray>> {
         self.state
             .gray_version(key, VersionSelector::beta("").gray_name())
     }
 
-    /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan every config
-    /// of a namespace, so it must be called where blocking is allowed.
+    /// A page of the configs that match a query and that the client may see, sorted by ID. This may scan
+    /// every config of a namespace, so call it from a blocking thread.
     pub fn search(&self, query: &Query, page: PageRequest, visible: &VisibilityFilter) -> Page<Arc<Entry>> {
         self.state.search(query, visible, page)
     }
@@ -438,7 +438,7 @@ impl Configs {
     /// error. Like [`Configs::search`], this may scan every config of a namespace.
     ///
     /// # Errors
-    /// The first error of `found`.
+    /// `found` returns an error.
     pub fn for_each_config<E>(
         &self,
         query: &Query,
@@ -448,10 +448,10 @@ impl Configs {
         self.state.try_for_each(query, visible, found)
     }
 
-    /// All details of the stable version of a config. Reads the tables, so it must be called where blocking is allowed.
+    /// All details of the stable version of a config. Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn detail(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
         self.state.config_with_author(key).map_err(table_read_error)
     }
@@ -476,9 +476,9 @@ fn check_length(name: &'static str, text: Option<&str>, max: usize) -> Result<()
     }
 }
 
-/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not exist; Dubbo
-/// sends `0` for that purpose. The condition is expressed as an MD5 that no known content has, and is checked when the
-/// command is applied, so only one of two such publishes succeeds.
+/// The precondition for a publish with `casMd5`. A value that is not an MD5 means that the config must not
+/// exist; Dubbo sends `0` for that purpose. That precondition is expressed as an MD5 that no known content
+/// has, and is checked when the command is applied, so only one of two such publishes succeeds.
 fn cas_precondition(cas_md5: &str) -> PublishPrecondition {
     PublishPrecondition::Md5(Md5::from_hex(cas_md5).unwrap_or(Md5([0; 16])))
 }

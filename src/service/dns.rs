@@ -3,8 +3,8 @@
 use std::sync::Arc;
 
 use super::access::{Access, ApiArea};
+use super::base::dependencies::SharedDependencies;
 use super::base::readiness::Readiness;
-use super::base::shared::SharedDependencies;
 use super::naming::ServiceRegistry;
 use domain::model::dns::{NAME_MAX, Namespaces};
 use domain::model::{NamespaceId, ServiceKey};
@@ -15,17 +15,17 @@ use engine::settings;
 use engine::shutdown::Shutdown;
 use engine::zone::Lookup;
 
-/// Maximum number of services that are listed as differing from another one only in case.
+/// Maximum number of listed DNS name conflicts (services whose names differ only in case).
 const CASE_CONFLICTS_MAX: usize = 10;
 
 /// Resolves DNS names to services. Exists only on a node with a DNS port.
 #[derive(Debug)]
-pub struct Dns {
+pub struct DnsResolver {
     /// Address, suffix and TTL.
     pub settings: settings::Dns,
     /// Request counters of the DNS port.
-    pub(super) counters: Arc<metrics::Dns>,
-    /// The namespaces that are served unless [`Dns::serves_no_namespace`].
+    pub(super) counters: Arc<metrics::DnsMetrics>,
+    /// The namespaces that are served unless [`DnsResolver::serves_no_namespace`].
     namespaces: Namespaces,
     access: Arc<Access>,
     registry: Arc<ServiceRegistry>,
@@ -40,23 +40,23 @@ pub struct ServiceDnsNames {
     pub name: Result<String, DnsNameError>,
     /// The fully qualified name with group and namespace, if any. Always a valid host name.
     pub full_name: Option<String>,
-    /// The service that the shortest name resolves to instead.
+    /// The service that the shortest name resolves to instead of this one, if any.
     pub shadowed_by: Option<ServiceKey>,
     /// Some of the services whose names differ from this one only in case.
-    pub rivals: Vec<ServiceKey>,
+    pub case_conflicts: Vec<ServiceKey>,
 }
 
-impl Dns {
+impl DnsResolver {
     /// Creates the resolver for the services in the registry.
     pub fn new(
         shared: &SharedDependencies,
         settings: settings::Dns,
-        counters: Arc<metrics::Dns>,
+        counters: Arc<metrics::DnsMetrics>,
         access: Arc<Access>,
         registry: Arc<ServiceRegistry>,
-    ) -> Dns {
+    ) -> DnsResolver {
         let public = || Namespaces::Only(vec![NamespaceId::default()]);
-        let dns = Dns {
+        let dns = DnsResolver {
             namespaces: settings.namespaces.clone().unwrap_or_else(public),
             settings,
             counters,
@@ -80,7 +80,7 @@ impl Dns {
         if self.serves_no_namespace() {
             return Lookup::Closed;
         }
-        // Checked before and after: the registry may become complete in between, or be reset.
+        // Check before and after the lookup: the registry may finish loading, or be reset, in between.
         let was_complete = self.is_registry_complete();
         let entry = self.with_name_index(|registry| registry.dns_entry(name));
         let is_certain =
@@ -98,17 +98,17 @@ impl Dns {
 
     /// True if this node knows all services. Only then may it report that a name does not exist.
     fn is_registry_complete(&self) -> bool {
-        self.readiness.is_current() && self.registry.discovery.readiness() == discovery::Readiness::Ready
+        self.readiness.is_up_to_date() && self.registry.discovery.readiness() == discovery::Readiness::Ready
     }
 
-    /// Whether a starting node may already serve this entry. It serves the same services as over gRPC.
+    /// Whether a starting node may already serve this DNS entry. It serves the same services as over gRPC.
     fn can_serve_during_startup(&self, entry: &DnsEntry) -> bool {
         match entry {
             _ if self.readiness.is_loading() => false,
-            DnsEntry::Service(service) | DnsEntry::Ports(service) => {
+            DnsEntry::Service(service) | DnsEntry::Srv(service) => {
                 self.registry.check_service_readable(&service.key).is_ok()
             }
-            DnsEntry::Above => self.registry.check_readable().is_ok(),
+            DnsEntry::EmptyNonTerminal => self.registry.check_readable().is_ok(),
             DnsEntry::Missing => false,
         }
     }
@@ -120,7 +120,7 @@ impl Dns {
                 name: Err(DnsNameError::Namespace),
                 full_name: None,
                 shadowed_by: None,
-                rivals: Vec::new(),
+                case_conflicts: Vec::new(),
             };
         }
         let suffix = &self.settings.suffix;
@@ -130,7 +130,7 @@ impl Dns {
                 name: registry.dns_name(service, length_max).map(qualified),
                 full_name: registry.dns_full_name(service, length_max).map(qualified),
                 shadowed_by: registry.dns_shadowing_service(service).cloned(),
-                rivals: registry
+                case_conflicts: registry
                     .dns_case_conflicts(service)
                     .take(CASE_CONFLICTS_MAX)
                     .cloned()
@@ -139,7 +139,7 @@ impl Dns {
         })
     }
 
-    /// True if a service has no name although its namespace is served.
+    /// True if a service has no DNS name although its namespace is served.
     pub fn has_no_dns_name(&self, service: &ServiceKey) -> bool {
         let name = self.with_name_index(|registry| registry.dns_name(service, self.prefix_length_max()));
         !self.serves_no_namespace()

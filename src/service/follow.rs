@@ -3,25 +3,25 @@
 //! * Live migration: applications move from a running Nacos or r-nacos to this cluster, one by one. Configs, services
 //!   and instances are synced in both directions.
 //! * Replication from another site: the remote registry is an rnacos cluster, of which this one keeps read-only copies
-//!   (`site`).
+//!   (`site_replication`).
 //!
-//! The replicated state contains the sync task and its sync state. `domain::follow` makes all decisions. The leader
-//! executes them ([`run`]) in these loops:
+//! The replicated state contains the registry sync task and its sync state. `domain::follow` makes all
+//! decisions. The leader executes them ([`run`]) in these loops:
 //!
 //! | loop | purpose |
 //! |---|---|
 //! | `sync_loop`, once for `configs` and once for `instances` | reads changes, compares, and copies |
 //! | `watch`, for each of these | maintains the connections for notifications |
 //! | `heartbeats` | sends heartbeats for the instances that were synced to the remote registry |
-//! | `check` | compares what applications receive on both sides |
-//! | `slow_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
+//! | `consistency_check` | compares what applications receive on both sides |
+//! | `periodic_sync` | syncs gray versions, prompts, skills, and implicit namespaces |
 //! | `progress` | stores the report |
 
 mod attributes;
-mod check;
-mod claim;
+mod consistency_check;
+mod sync_ownership;
 mod configs;
-mod copying;
+mod config_copy;
 mod error;
 pub mod finish;
 mod gray_versions;
@@ -31,20 +31,20 @@ mod instances;
 mod keys;
 mod leader;
 mod namespaces;
-pub mod pending;
-mod plans;
+pub mod pending_changes;
+mod plan_execution;
 mod pool;
 mod preview;
 mod progress;
-mod relisting;
+mod full_listing;
 mod remote_configs;
 mod report;
-mod resources;
+mod ai_resources;
 mod services;
-mod site;
-mod slow_sync;
+mod site_replication;
+mod periodic_sync;
 mod start;
-mod sync_base;
+mod last_synced;
 mod sync_loop;
 mod sync_state;
 mod watch;
@@ -55,42 +55,42 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use serde::Serialize;
 
 pub use self::leader::run;
-use self::pending::LocalChanges;
+use self::pending_changes::LocalChanges;
 pub use self::preview::{PlannedWrite, Preview};
 pub use self::report::{PendingRemovals, SyncReport};
-pub use self::site::SiteInfo;
-pub(in crate::service) use self::site::is_same_cluster;
+pub use self::site_replication::SiteInfo;
+pub(in crate::service) use self::site_replication::is_same_cluster;
 pub use self::start::SyncOptions;
 pub use self::worker::SyncDependencies;
+use super::base::dependencies::SharedDependencies;
 use super::base::failure_log::FailureLog;
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::service::base::caller::Caller;
 pub use domain::follow::{Side, SyncPhase, SyncTask};
 use domain::follow::{SyncEdit, SyncEditRejection, SyncKey, SyncRecord};
 use domain::state::{Command, NAMING_BATCH_MAX, Outcome, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
-/// The sync task and its progress.
+/// Manages syncing with a remote registry, and reports its progress.
 #[derive(Debug)]
 pub struct RegistrySync {
     log: ReplicatedLog,
     state: Arc<Reader>,
     node: Arc<ThisNode>,
-    /// Wakes the sync loops.
+    /// Wakes the registry sync loops.
     changes: Arc<LocalChanges>,
-    /// The latest task and report that this node has read, for metrics.
-    seen: Mutex<Option<(SyncTask, SyncReport)>>,
-    /// Logs failures to read the task and its sync state.
+    /// The latest registry sync task and progress report that this node has read, for metrics.
+    cached_task: Mutex<Option<(SyncTask, SyncReport)>>,
+    /// Logs failures to read the registry sync task from storage.
     task_failures: FailureLog,
-    memory_failures: FailureLog,
+    state_failures: FailureLog,
 }
 
-/// Status of the sync task, for operators.
+/// Status of the registry sync task, for operators.
 #[derive(Debug, Serialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -103,7 +103,7 @@ pub struct SyncStatus {
     pub url: Box<str>,
     /// User name at the remote registry.
     pub user: Box<str>,
-    /// Phase of the sync: `running`, `paused` or `finish`.
+    /// Phase of the registry sync: `running`, `paused` or `finish`.
     pub phase: &'static str,
     /// The side that wins if both have changed a config: `theirs` (the remote registry) or `ours` (this cluster).
     pub decides: &'static str,
@@ -113,26 +113,27 @@ pub struct SyncStatus {
     pub is_read_only: bool,
     /// Whether configs that the remote registry can decrypt are stored as plain text.
     pub decrypts: bool,
-    /// Whether the sync has paused because the cluster ID of the other site has changed, probably after a restore from
-    /// a backup.
+    /// Whether the registry sync has paused because the cluster ID of the remote site has changed, probably
+    /// after a restore from a backup.
     pub is_restored: bool,
-    /// Time since the last full comparison of both sides, in milliseconds; `None` before the first one.
+    /// Time since the last full comparison of both registries, in milliseconds; `None` before the first one.
     pub lag_ms: Option<i64>,
     /// Whether the remote registry has been unresponsive for so long that the instances synced from it may be stale.
     pub is_stale: bool,
-    /// Progress of the sync.
+    /// Progress of the registry sync.
     #[serde(flatten)]
     pub report: SyncReport,
-    /// Config conflicts that were resolved in favour of one side. The overwritten content is in the history.
+    /// Config conflicts that were resolved in favour of one registry. The overwritten content is in the
+    /// history.
     pub lost: Vec<OverwrittenContent>,
-    /// Persistent instances that both sides have changed, each with its service.
+    /// Persistent instances that both registries have changed, each with its service.
     pub instance_conflicts: Vec<String>,
-    /// Whether the task began with a sync base (the last state known to be equal on both sides). Without one, any
-    /// difference at the start counts as a conflict.
+    /// Whether the sync task began with a known last-synced state. Without it, any initial difference between
+    /// the two registries counts as a conflict.
     pub has_base: bool,
 }
 
-/// Content that was overwritten by the other side in a conflict.
+/// Config content that was overwritten with the other registry's version in a sync conflict.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -148,62 +149,64 @@ pub struct OverwrittenContent {
 }
 
 impl RegistrySync {
-    /// Creates the sync service.
+    /// Creates the registry sync service.
     pub fn new(shared: &SharedDependencies, changes: Arc<LocalChanges>) -> RegistrySync {
         RegistrySync {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             node: Arc::clone(&shared.node),
             changes,
-            seen: Mutex::default(),
-            task_failures: FailureLog::new("reading the sync task"),
-            memory_failures: FailureLog::new("reading the sync state"),
+            cached_task: Mutex::default(),
+            task_failures: FailureLog::new("reading the registry sync task"),
+            state_failures: FailureLog::new("reading the registry sync state"),
         }
     }
 
-    /// Pauses, resumes or ends the sync. Resuming accepts a remote site that was restored from a backup.
+    /// Pauses, resumes or ends the registry sync. Resuming accepts a remote site that was restored from a
+    /// backup.
     ///
     /// # Errors
-    /// There is no task; otherwise as for any write.
+    /// There is no registry sync task, or the Raft write fails.
     pub async fn set_phase(&self, phase: SyncPhase, caller: &Caller) -> Result<()> {
         let is_restored = |(_, report): (SyncTask, SyncReport)| report.kept.restored.is_some();
         if phase == SyncPhase::Running && self.task_and_report()?.is_some_and(is_restored) {
             self.confirm_removals(caller).await?;
         }
-        self.apply_sync_edit(SyncEdit::Turn(phase), caller).await
+        self.apply_sync_edit(SyncEdit::SetPhase(phase), caller).await
     }
 
-    /// Confirms the removals that are awaiting operator confirmation.
+    /// Confirms the deletions that the registry sync is holding back for operator confirmation.
     ///
     /// # Errors
-    /// As [`Follow::set_phase`].
+    /// Same as [`RegistrySync::set_phase`].
     pub async fn confirm_removals(&self, caller: &Caller) -> Result<()> {
         self.apply_sync_edit(SyncEdit::Confirm, caller).await
     }
 
-    /// Clears the list of overwritten contents. They remain in the history.
+    /// Clears the list of config contents that were overwritten in sync conflicts. They remain in the
+    /// history.
     ///
     /// # Errors
-    /// As [`Follow::set_phase`].
-    pub async fn dismiss_overwritten(&self) -> Result<()> {
+    /// Same as [`RegistrySync::set_phase`].
+    pub async fn dismiss_conflicts(&self) -> Result<()> {
         let mut notes = Vec::new();
-        self.for_each_overwritten(|about, agreed, _| {
+        self.for_each_conflict(|about, agreed, _| {
             notes.push((about, Some(SyncRecord::for_current_task(agreed, None))));
         })?;
         self.store_sync_records(notes).await
     }
 
-    /// The task and its progress; `None` if there is no sync task. Reads the tables, so it must be called where
-    /// blocking is allowed.
+    /// The registry sync task and its progress; `None` if there is none. Reads from storage, so call it from
+    /// a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn status(&self) -> Result<Option<SyncStatus>> {
         let Some((task, mut report)) = self.task_and_report()? else {
             return Ok(None);
         };
         let (mut lost, mut instance_conflicts) = (Vec::new(), Vec::new());
-        self.for_each_overwritten(|about, _, md5| match about {
+        self.for_each_conflict(|about, _, md5| match about {
             SyncKey::Config(key) => lost.push(OverwrittenContent {
                 namespace_id: key.namespace_id().to_string(),
                 group_name: key.group().to_owned(),
@@ -217,12 +220,12 @@ impl RegistrySync {
         })?;
         let now_ms = clock::wall_ms();
         Ok(Some(SyncStatus {
-            url: task.public_url().into(),
+            url: task.redacted_url().into(),
             user: task.user,
             phase: task.phase.as_str(),
-            decides: match task.decides {
-                Side::Theirs => "theirs",
-                Side::Ours => "ours",
+            decides: match task.conflict_winner {
+                Side::Remote => "theirs",
+                Side::Local => "ours",
             },
             namespaces: task.namespaces.iter().map(ToString::to_string).collect(),
             is_read_only: task.is_read_only,
@@ -237,24 +240,24 @@ impl RegistrySync {
         }))
     }
 
-    fn for_each_overwritten(
+    fn for_each_conflict(
         &self,
-        mut found: impl FnMut(SyncKey, domain::follow::BaseMd5s, domain::model::Md5),
+        mut found: impl FnMut(SyncKey, domain::follow::LastSyncedMd5Pair, domain::model::Md5),
     ) -> Result<()> {
         let read = self.state.for_each_sync_record(|about, note| {
-            if let SyncRecord::Agreed {
-                agreed,
-                lost: Some(md5),
+            if let SyncRecord::InSync {
+                md5s,
+                loser_md5: Some(md5),
                 ..
             } = note
             {
-                found(about, agreed, md5);
+                found(about, md5s, md5);
             }
         });
         read.map_err(table_read_error)
     }
 
-    /// The task and the newest report.
+    /// The registry sync task and its latest progress report.
     fn task_and_report(&self) -> Result<Option<(SyncTask, SyncReport)>> {
         let found = self.state.sync_task_with_report().map_err(table_read_error)?;
         let found = found.map(|(task, report)| (task, SyncReport::from_stored(&report)));
@@ -265,34 +268,34 @@ impl RegistrySync {
     async fn apply_sync_edit(&self, edit: SyncEdit, caller: &Caller) -> Result<()> {
         match self.log.propose(caller, Command::Follow(Box::new(edit))).await? {
             Outcome::FollowDone => Ok(()),
-            Outcome::FollowRefused(refusal @ SyncEditRejection::Nothing) => {
-                Err(Error::NotFound(refusal.to_string()))
+            Outcome::FollowRefused(rejection @ SyncEditRejection::NoTask) => {
+                Err(Error::NotFound(rejection.to_string()))
             }
-            Outcome::FollowRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
+            Outcome::FollowRefused(rejection) => Err(Error::Invalid(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }
 
-    /// Stores or deletes any number of sync records.
+    /// Stores or deletes any number of last-synced records.
     async fn store_sync_records(&self, notes: Vec<(SyncKey, Option<SyncRecord>)>) -> Result<()> {
         for part in notes.chunks(NAMING_BATCH_MAX) {
-            self.apply_sync_edit(SyncEdit::Note(part.to_vec()), &Caller::registry_sync())
+            self.apply_sync_edit(SyncEdit::PutRecords(part.to_vec()), &Caller::registry_sync())
                 .await?;
         }
         Ok(())
     }
 
     fn cached_task(&self) -> MutexGuard<'_, Option<(SyncTask, SyncReport)>> {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner)
+        self.cached_task.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let seen = self.cached_task().clone();
         let now_ms = clock::wall_ms();
-        // Without a running task there is no value, so that no alert is raised.
+        // Omit the lag metric when no sync is running, so that no alert fires.
         let lag_s = match &seen {
             Some((task, report)) if task.phase == SyncPhase::Running => {
-                // Before the first comparison, the lag is the time since the task started.
+                // Before the first comparison, the lag is the time since the registry sync task started.
                 let lag_ms = report.lag_ms(now_ms).unwrap_or(now_ms - report.since_ms);
                 lag_ms as f64 / 1_000.0
             }
@@ -300,7 +303,7 @@ impl RegistrySync {
         };
         let is_read_only = seen.as_ref().is_some_and(|(task, _)| task.is_read_only);
         let report = seen.map(|(_, report)| report);
-        page.add_number(&names::FOLLOW_LAG, &[], lag_s);
+        page.add_float(&names::FOLLOW_LAG, &[], lag_s);
         let report = report.unwrap_or_default();
         let is_halted = report.kept.restored.is_some() || !report.displaced_by.is_empty();
         let stale = report.stale_item_count(is_read_only, now_ms);
@@ -309,7 +312,7 @@ impl RegistrySync {
         page.add_integer(&names::FOLLOW_WAITING, &[], report.pending_removal_count());
         page.add_integer(&names::FOLLOW_STALE, &[], stale);
         page.add_integer(&names::FOLLOW_DIFFERENCES, &[], report.difference_count);
-        page.add_number(
+        page.add_float(
             &names::FOLLOW_STANDSTILL,
             &[],
             report.standstill_ms as f64 / 1_000.0,

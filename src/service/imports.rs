@@ -14,7 +14,7 @@ use futures_util::future::join_all;
 use migration::item::{Item, Name, Namespace};
 use migration::notice::Topic;
 pub use migration::report::{ItemImportResult, Outcome};
-use migration::sync_base::{Drift, base_key_and_md5};
+use migration::last_synced::{Drift, sync_key_and_md5};
 
 pub use self::accounts::DryRunAccounts;
 pub use self::job::{ImportJobs, JobStatus};
@@ -26,7 +26,7 @@ use super::config::Configs;
 use super::follow::RegistrySync;
 use super::namespace::Namespaces;
 use super::naming::ServiceRegistry;
-use domain::follow::{BaseMd5s, RegistryId, SyncBaseEntry, SyncKey, instance_md5};
+use domain::follow::{LastSyncedMd5Pair, RegistryId, LastSyncedEntry, SyncKey, instance_md5};
 use domain::model::{Md5, NamespaceId};
 use domain::state::Feature;
 use engine::error::{Error, Result};
@@ -42,33 +42,35 @@ pub struct ImportOptions {
     pub overwrites: bool,
     /// Message for the history of each config.
     pub message: String,
-    /// The registry for which the import records a sync base (the last state known to be equal on both sides); `None`
-    /// for a source that is not a registry, such as a zip file.
+    /// The registry for which the import records the last-synced state; `None` for a source that is not a
+    /// registry, such as a zip file.
     pub registry: Option<RegistryId>,
-    /// Whether local changes since the sync base was recorded are treated like any other difference.
+    /// Whether to ignore the last-synced state, so that local changes since the last sync are treated like
+    /// any other difference.
     pub ignores_base: bool,
     /// The caller, including whether this is a dry run.
     pub caller: Caller,
     /// The users and roles that a dry run would have created so far.
-    pub foreseen: Arc<DryRunAccounts>,
+    pub dry_run_accounts: Arc<DryRunAccounts>,
 }
 
 /// The action for an item, after comparing it with the local state.
 pub(super) enum ImportStep {
     /// Leave the local state unchanged.
-    Stay(ItemImportResult),
+    Skip(ItemImportResult),
     /// Write the item.
     Write(Outcome),
 }
 
 impl ImportOptions {
-    /// The step for an item. `differences` is `None` if the item does not exist locally, and empty if it is identical.
+    /// Decides whether to write or skip an imported item. `differences` is `None` if the item does not exist
+    /// locally, and empty if it is identical.
     pub(super) fn decide_step(&self, differences: Option<String>) -> ImportStep {
         match differences {
             None => ImportStep::Write(Outcome::Created),
-            Some(none) if none.is_empty() => ImportStep::Stay(Outcome::Equal.into()),
+            Some(none) if none.is_empty() => ImportStep::Skip(Outcome::Equal.into()),
             Some(_) if self.overwrites => ImportStep::Write(Outcome::Changed),
-            Some(what) => ImportStep::Stay(ItemImportResult::new(Outcome::Kept, what)),
+            Some(what) => ImportStep::Skip(ItemImportResult::new(Outcome::Kept, what)),
         }
     }
 
@@ -78,7 +80,7 @@ impl ImportOptions {
         outcome: Outcome,
         write: impl Future<Output = Result<()>>,
     ) -> Result<ItemImportResult> {
-        if !self.caller.routing.is_dry_run {
+        if !self.caller.release_options.is_dry_run {
             write.await?;
         }
         Ok(outcome.into())
@@ -86,7 +88,7 @@ impl ImportOptions {
 }
 
 /// The config to which an item belongs. Items of one config are written sequentially.
-fn owning_config((item, _): &(Item, Option<BaseMd5s>)) -> Option<&Name> {
+fn owning_config((item, _): &(Item, Option<LastSyncedMd5Pair>)) -> Option<&Name> {
     match item {
         Item::Config(it) => Some(&it.name),
         Item::Variant(it) => Some(&it.config.name),
@@ -107,15 +109,15 @@ pub struct Importer {
     pub registry: Arc<ServiceRegistry>,
     /// Imports prompts and skills.
     pub resources: Arc<AiResources>,
-    /// Stores the sync base.
+    /// Stores the last-synced state of the imported items.
     pub follow: Arc<RegistrySync>,
 }
 
 impl Importer {
     /// Topics of import warnings that do not apply, because the settings of this node already cover them.
-    pub fn satisfied_topics(&self) -> Vec<Topic> {
+    pub fn suppressed_warning_topics(&self) -> Vec<Topic> {
         let mut met = match self.registry.health_checks() {
-            // The notice about all health checks is sufficient.
+            // If all health checks are off, the general warning already covers HTTP checks.
             HealthChecks::Off => vec![Topic::HttpChecks],
             HealthChecks::Tcp => vec![Topic::HealthChecks],
             HealthChecks::All => vec![Topic::HealthChecks, Topic::HttpChecks],
@@ -132,45 +134,36 @@ impl Importer {
     /// A write failed that may succeed later, for example because there is no leader. Some items may have been written; the
     /// import can be repeated.
     pub async fn import(&self, items: Vec<Item>, options: &ImportOptions) -> Result<Vec<ItemImportResult>> {
-        let Some(registry) = options.registry.filter(|_| self.follow.supports_sync_base()) else {
+        let Some(registry) = options.registry.filter(|_| self.follow.supports_last_synced_state()) else {
             return self
                 .import_all(items.into_iter().map(|item| (item, None)).collect(), options)
                 .await;
         };
-        let subjects: Vec<_> = items.iter().map(base_key_and_md5).collect();
+        let subjects: Vec<_> = items.iter().map(sync_key_and_md5).collect();
         let keys = subjects.iter().map(|it| Some(it.as_ref()?.0.clone()));
-        let bases = self.follow.base_entries(keys.collect()).await?;
+        let bases = self.follow.last_synced_entries(keys.collect()).await?;
         let used = bases
             .into_iter()
             .map(|base| base.filter(|_| !options.ignores_base));
         let done = self
             .import_all(items.into_iter().zip(used).collect(), options)
             .await?;
-        if options.caller.routing.is_dry_run {
+        if options.caller.release_options.is_dry_run {
             return Ok(done);
         }
-        let agreed = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
-            let (about, md5) = subject?;
+        let md5s = subjects.into_iter().zip(&done).filter_map(|(subject, done)| {
+            let (key, md5) = subject?;
             let is_written = matches!(done.outcome, Outcome::Created | Outcome::Changed);
             let is_agreed =
-                done.outcome != Outcome::Refused && (is_written || self.local_md5(&about) == Some(md5));
-            let agreed = BaseMd5s::with_same_md5(md5);
-            is_agreed.then(|| {
-                (
-                    about.clone(),
-                    Some(SyncBaseEntry {
-                        about,
-                        agreed,
-                        registry,
-                    }),
-                )
-            })
+                done.outcome != Outcome::Refused && (is_written || self.local_md5(&key) == Some(md5));
+            let md5s = LastSyncedMd5Pair::with_same_md5(md5);
+            is_agreed.then(|| (key.clone(), Some(LastSyncedEntry { key, md5s, registry })))
         });
-        self.follow.store_base(agreed.collect()).await?;
+        self.follow.store_last_synced_state(md5s.collect()).await?;
         Ok(done)
     }
 
-    /// The MD5 that the sync base would record for the local version; `None` if there is none.
+    /// MD5 of the local version of an item, as recorded in the last-synced state; `None` if there is none.
     fn local_md5(&self, about: &SyncKey) -> Option<Md5> {
         match about {
             SyncKey::Config(key) => self.configs.state.get(key).map(|entry| entry.md5),
@@ -178,7 +171,7 @@ impl Importer {
                 .namespaces
                 .get(id.as_public_str())
                 .ok()
-                .map(|_| BaseMd5s::NAMESPACE_EXISTS.ours),
+                .map(|_| LastSyncedMd5Pair::NAMESPACE_EXISTS.local),
             SyncKey::Persistent(service, at) | SyncKey::Copy(service, at) => {
                 let it = self.registry.instance(service, at).ok()?.instance;
                 Some(instance_md5(it.weight, it.enabled, it.metadata.iter()))
@@ -186,10 +179,10 @@ impl Importer {
         }
     }
 
-    /// Imports items, each with its sync base entry.
+    /// Imports items, each with its last-synced state.
     async fn import_all(
         &self,
-        items: Vec<(Item, Option<BaseMd5s>)>,
+        items: Vec<(Item, Option<LastSyncedMd5Pair>)>,
         options: &ImportOptions,
     ) -> Result<Vec<ItemImportResult>> {
         let mut done = Vec::with_capacity(items.len());
@@ -227,19 +220,19 @@ impl Importer {
     async fn import_one(
         &self,
         item: Item,
-        base: Option<BaseMd5s>,
+        base: Option<LastSyncedMd5Pair>,
         options: &ImportOptions,
     ) -> Result<ItemImportResult> {
         let drift = base.and_then(|base| {
-            let (about, md5) = base_key_and_md5(&item)?;
+            let (about, md5) = sync_key_and_md5(&item)?;
             Some(Drift::from_md5s(
                 md5,
                 self.local_md5(&about),
-                Some((base.theirs, base.ours)),
+                Some((base.remote, base.local)),
             ))
         });
         let drift = drift.unwrap_or(Drift::None);
-        if let Some(kept) = drift.skip_result(options.overwrites) {
+        if let Some(kept) = drift.result_if_skipped(options.overwrites) {
             return Ok(kept);
         }
         let done = match item {
@@ -259,7 +252,7 @@ impl Importer {
         match done {
             Err(error) if is_transient(&error) => Err(error),
             Err(error) => Ok(ItemImportResult::new(Outcome::Refused, error.to_string())),
-            Ok(done) => Ok(drift.annotate(done)),
+            Ok(done) => Ok(drift.add_conflict_reason(done)),
         }
     }
 
@@ -275,7 +268,7 @@ impl Importer {
             return Ok(Outcome::Equal.into());
         }
         let known = self.namespaces.get(known.as_public_str()).ok();
-        // Most files contain only the ID.
+        // Most export files contain only the namespace ID, without a name or description.
         if known.is_some() && name == id && description.is_empty() {
             return Ok(Outcome::Equal.into());
         }
@@ -287,7 +280,7 @@ impl Importer {
             },
         );
         match options.decide_step(differences) {
-            ImportStep::Stay(done) => Ok(done),
+            ImportStep::Skip(done) => Ok(done),
             ImportStep::Write(Outcome::Created) => {
                 match self
                     .namespaces
@@ -295,13 +288,14 @@ impl Importer {
                     .await
                     .map(|()| Outcome::Created.into())
                 {
-                    // Without a namespace entry, its configs would be visible only to users who know the ID.
-                    Err(Error::NamespaceIllegal(why)) if name != id => {
+                    // Create the namespace with its ID as its name; without it, its configs would be visible
+                    // only to users who know the ID.
+                    Err(Error::NamespaceIllegal(reason)) if name != id => {
                         self.namespaces
                             .create(&id, &id, &description, &options.caller)
                             .await?;
-                        let why = format!("the namespace was created with its ID as its name: {why}");
-                        Ok(ItemImportResult::new(Outcome::Created, why))
+                        let reason = format!("the namespace was created with its ID as its name: {reason}");
+                        Ok(ItemImportResult::new(Outcome::Created, reason))
                     }
                     done => done,
                 }

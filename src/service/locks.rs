@@ -1,4 +1,5 @@
-//! Distributed locks: lock requests, and the expiry of leases, waits and offers.
+//! Distributed locks: lock requests, and the expiry of leases, waits, and offers (reservations of a free lock
+//! for the next waiter).
 //!
 //! The locks themselves are part of the replicated state. [`AppliedLocks`] tracks their changes and records when this
 //! node applied each step (a lease, a wait, or an offer of a free lock to a waiting client). Only the leader expires a
@@ -13,9 +14,9 @@ use std::time::Duration;
 use tokio::sync::Notify;
 use tokio::time::Instant;
 
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::unexpected_outcome_error;
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::unexpected_outcome_error;
 use crate::service::base::caller::Caller;
 use domain::lock::{Lock, LockEdit, LockKey, LockOutcome, Waiter};
 use domain::state::{Command, Event, Feature, Outcome, Reader};
@@ -25,7 +26,7 @@ use engine::error::{Error, Result};
 /// Time for which a free lock is reserved for the first waiting client, before it is offered to the next one.
 const OFFER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Additional time after which a waiting client is removed if it has not ended its wait itself.
+/// Grace period after its wait timeout before a client is removed from a lock's wait queue.
 const WAIT_GRACE: Duration = Duration::from_secs(10);
 
 /// Handles lock requests.
@@ -39,10 +40,10 @@ pub struct Locks {
 #[derive(Debug)]
 pub struct AppliedLocks {
     state: Arc<Reader>,
-    known: Mutex<LockTable>,
+    table: Mutex<LockTable>,
     offered: Notify,
-    /// Notified when a lock exists.
-    begun: Notify,
+    /// Wakes the task that waits for the first lock to be created.
+    lock_created: Notify,
 }
 
 #[derive(Debug, Default)]
@@ -55,12 +56,12 @@ struct LockTable {
 #[derive(Debug)]
 struct TrackedLock {
     lock: Arc<Lock>,
-    /// When this node applied each lease, wait or offer that can expire, by log index.
-    heard: HashMap<u64, Instant>,
+    /// When this node applied each expirable lease, wait or reservation of this lock, by log index.
+    applied_at: HashMap<u64, Instant>,
 }
 
 impl Locks {
-    /// `applied` must be notified of changes of the state.
+    /// Creates the lock service. `applied` must be notified of state changes.
     pub fn new(shared: &SharedDependencies, applied: Arc<AppliedLocks>) -> Locks {
         Locks {
             log: shared.log.clone(),
@@ -72,29 +73,29 @@ impl Locks {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped before it completes.
-    pub async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
-        self.applied.wait_for_offers().await
+    pub async fn wait_for_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
+        self.applied.wait_for_lock_handoffs().await
     }
 
     /// Executes an operation on a lock.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn apply_edit(&self, edit: LockEdit, caller: &Caller) -> Result<LockOutcome> {
-        self.log.require_feature(Feature::Locks, "locks need")?;
+        self.log.require_feature(Feature::Locks, "locks")?;
         match self.log.propose(caller, Command::Lock(Box::new(edit))).await? {
-            Outcome::Lock(answer) => Ok(answer),
+            Outcome::Lock(response) => Ok(response),
             other => Err(unexpected_outcome_error(other)),
         }
     }
 
-    /// Releases locks that are tied to a closed connection, and ends its waits. If that fails, they end with their
-    /// leases.
+    /// Releases locks that are tied to a closed connection, and cancels its pending lock requests. If that
+    /// fails, they are removed when they expire.
     pub async fn release_connection(&self, connection: &str) {
-        let ends = self.applied.steps_of_connection(connection);
+        let ends = self.applied.connection_leases_and_waits(connection);
         for part in ends.chunks(domain::state::LOCK_EXPIRIES_MAX) {
             if let Err(error) = self
-                .apply_edit(LockEdit::End(part.to_vec()), &Caller::default())
+                .apply_edit(LockEdit::Expire(part.to_vec()), &Caller::default())
                 .await
             {
                 tracing::debug!(%error, "failed to release the locks of a disconnected client; they will be released when their leases \
@@ -109,16 +110,16 @@ impl TrackedLock {
         let now = clock::now();
         let holder = lock.holder.iter().map(|holder| holder.renewed);
         let steps = holder.chain(lock.waiters.iter().map(|waiter| waiter.since));
-        let heard = steps.chain([lock.offered]).map(|step| {
-            let heard = before.and_then(|before| before.heard.get(&step));
-            (step, heard.copied().unwrap_or(now))
+        let applied_at = steps.chain([lock.offered]).map(|step| {
+            let applied_at = before.and_then(|before| before.applied_at.get(&step));
+            (step, applied_at.copied().unwrap_or(now))
         });
-        let heard = heard.collect();
-        TrackedLock { lock, heard }
+        let applied_at = applied_at.collect();
+        TrackedLock { lock, applied_at }
     }
 
-    /// Log indexes of the leases, waits and offers that have expired.
-    fn expired_steps(&self, now: Instant) -> impl Iterator<Item = u64> {
+    /// Log indexes of this lock's leases, waits and reservations that have expired.
+    fn expired_leases_and_waits(&self, now: Instant) -> impl Iterator<Item = u64> {
         let holder = self.lock.holder.iter();
         let holder = holder.map(|holder| (holder.renewed, Duration::from_millis(holder.lease_ms)));
         let waiters = self.lock.waiters.iter();
@@ -128,7 +129,11 @@ impl TrackedLock {
         holder
             .chain(waiters)
             .chain(offer)
-            .filter(move |(step, lasts)| self.heard.get(step).is_some_and(|heard| now >= *heard + *lasts))
+            .filter(move |(step, lasts)| {
+                self.applied_at
+                    .get(step)
+                    .is_some_and(|heard| now >= *heard + *lasts)
+            })
             .map(|(step, _)| step)
     }
 }
@@ -137,19 +142,19 @@ impl AppliedLocks {
     /// Reads the locks from the replicated state.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn open(state: Arc<Reader>) -> Result<Arc<AppliedLocks>> {
         let locks = AppliedLocks {
             state,
-            known: Mutex::default(),
+            table: Mutex::default(),
             offered: Notify::new(),
-            begun: Notify::new(),
+            lock_created: Notify::new(),
         };
         locks.reload()?;
         Ok(Arc::new(locks))
     }
 
-    /// Applies changes of the replicated state. Called on the applier's thread, in log order.
+    /// Applies changes of the replicated state. Called on the Raft apply thread, in log order.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -189,7 +194,7 @@ impl AppliedLocks {
         }
         let tracked = TrackedLock::new(lock, before.as_ref());
         known.locks.insert(key, tracked);
-        self.begun.notify_one();
+        self.lock_created.notify_one();
     }
 
     /// Waits until at least one lock exists. Supports one caller at a time.
@@ -198,15 +203,15 @@ impl AppliedLocks {
     /// Cancel safe.
     pub async fn wait_for_any_lock(&self) {
         while self.is_empty() {
-            self.begun.notified().await;
+            self.lock_created.notified().await;
         }
     }
 
-    /// See [`Locks::wait_for_offers`].
-    async fn wait_for_offers(&self) -> Vec<(LockKey, Waiter)> {
+    /// Waits for free locks and returns each with the waiting client to notify.
+    async fn wait_for_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
         loop {
             let offered = self.offered.notified();
-            let offers = self.take_offers();
+            let offers = self.take_lock_handoffs();
             if !offers.is_empty() {
                 return offers;
             }
@@ -214,7 +219,7 @@ impl AppliedLocks {
         }
     }
 
-    fn take_offers(&self) -> Vec<(LockKey, Waiter)> {
+    fn take_lock_handoffs(&self) -> Vec<(LockKey, Waiter)> {
         let mut known = self.lock_table();
         let unannounced = std::mem::take(&mut known.unannounced).into_iter();
         let first = |key: LockKey| {
@@ -225,18 +230,22 @@ impl AppliedLocks {
         unannounced.filter_map(first).collect()
     }
 
-    /// At most `count` expired steps: leases that were not renewed, waits that were not ended, and offers that were not
-    /// accepted.
-    pub fn expired_steps(&self, count: usize) -> Vec<(LockKey, u64)> {
+    /// At most `count` expired lock entries: unrenewed leases, timed-out waits, and reservations that the
+    /// next waiter did not claim.
+    pub fn expired_leases_and_waits(&self, count: usize) -> Vec<(LockKey, u64)> {
         let (now, known) = (clock::now(), self.lock_table());
         let over = known.locks.iter();
-        let over = over.flat_map(|(key, tracked)| tracked.expired_steps(now).map(|step| (key.clone(), step)));
+        let over = over.flat_map(|(key, tracked)| {
+            tracked
+                .expired_leases_and_waits(now)
+                .map(|step| (key.clone(), step))
+        });
         over.take(count).collect()
     }
 
-    /// The waits and leases that end with a connection: its waits, and locks whose owner is identified only by the
-    /// connection.
-    fn steps_of_connection(&self, id: &str) -> Vec<(LockKey, u64)> {
+    /// The waits and leases to cancel when a connection closes: its pending lock requests, and the locks
+    /// whose owner is identified only by the connection.
+    fn connection_leases_and_waits(&self, id: &str) -> Vec<(LockKey, u64)> {
         let known = self.lock_table();
         let mut ends = Vec::new();
         for (key, tracked) in &known.locks {
@@ -262,6 +271,6 @@ impl AppliedLocks {
     }
 
     fn lock_table(&self) -> MutexGuard<'_, LockTable> {
-        self.known.lock().unwrap_or_else(PoisonError::into_inner)
+        self.table.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

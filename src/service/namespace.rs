@@ -6,9 +6,9 @@ pub mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use crate::service::base::caller::Caller;
 use domain::kinds::StoredKind;
 use domain::model::{NamespaceId, validate};
@@ -44,7 +44,7 @@ impl Namespaces {
     /// Implicit namespaces: those that were never created, but have configs, prompts or skills. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn implicit_namespaces(&self) -> Result<Vec<Summary>> {
         let mut ids: BTreeSet<_> = self.state.config_namespaces().into_iter().collect();
         let resources = self.state.for_each_resource(|key, _| ids.extend([key.namespace]));
@@ -78,7 +78,7 @@ impl Namespaces {
     /// The number of resources of each kind in a namespace, which may be implicit. Blocks the thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn resource_counts(&self, id: &NamespaceId) -> Result<BTreeMap<StoredKind, usize>> {
         self.state.object_counts(id).map_err(table_read_error)
     }
@@ -91,7 +91,7 @@ impl Namespaces {
     /// Creates a namespace. If the ID is blank, a random UUID is used. A dry run only validates the ID and name.
     ///
     /// # Errors
-    /// The ID or the name is invalid, or the ID is taken; otherwise as for any write.
+    /// The ID or the name is invalid, the ID is taken, or the Raft write fails.
     pub async fn create(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let id = if id.trim().is_empty() {
             uuid_v4(rand::random())
@@ -102,8 +102,8 @@ impl Namespaces {
         if key.is_default() {
             return Err(Error::NamespaceTaken { id });
         }
-        let wanted = validated_data(key, name, description)?;
-        if caller.routing.is_dry_run {
+        let wanted = validated_namespace(key, name, description)?;
+        if caller.release_options.is_dry_run {
             return Ok(());
         }
         match self.log.propose(caller, Command::NamespaceCreate(wanted)).await? {
@@ -111,7 +111,7 @@ impl Namespaces {
             Outcome::NamespaceRefused(NamespaceError::Exists | NamespaceError::BuiltIn) => {
                 Err(Error::NamespaceTaken { id })
             }
-            Outcome::NamespaceRefused(refusal) => Err(Error::NamespaceIllegal(refusal.to_string())),
+            Outcome::NamespaceRefused(rejection) => Err(Error::NamespaceIllegal(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }
@@ -119,10 +119,10 @@ impl Namespaces {
     /// Changes name and description of a namespace. It is not an error if the namespace does not exist, as in Nacos.
     ///
     /// # Errors
-    /// The name is invalid; otherwise as for any write.
+    /// The name is invalid, or the Raft write fails.
     pub async fn update(&self, id: &str, name: &str, description: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
-        let wanted = validated_data(key.clone(), name, description)?;
+        let wanted = validated_namespace(key.clone(), name, description)?;
         if key.is_default() {
             return Ok(());
         }
@@ -136,7 +136,7 @@ impl Namespaces {
     /// Nacos.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn delete(&self, id: &str, caller: &Caller) -> Result<()> {
         let key = NamespaceId::new(id);
         if key.is_default() {
@@ -149,7 +149,7 @@ impl Namespaces {
     }
 }
 
-fn validated_data(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
+fn validated_namespace(id: NamespaceId, name: &str, description: &str) -> Result<NamespaceData> {
     let id_is_possible = validate::namespace_id(id.as_str()).is_ok();
     if !id_is_possible {
         return Err(Error::NamespaceIllegal(format!(
@@ -205,7 +205,7 @@ mod tests {
     #[test]
     fn ids_names_and_descriptions_are_checked() {
         let check =
-            |id: &str, name: &str, text: &str| validated_data(NamespaceId::new(id), name, text).map(drop);
+            |id: &str, name: &str, text: &str| validated_namespace(NamespaceId::new(id), name, text).map(drop);
         assert_eq!(check("a", "n", ""), Ok(()));
         assert_eq!(check("a", "名", "any text: #$%"), Ok(()));
         for (id, name) in [("a b", "n"), ("a", "n#"), ("a", " "), ("a", "")] {

@@ -6,10 +6,10 @@ pub mod clients;
 pub mod find;
 pub mod health;
 pub mod lists;
-pub mod lost;
+pub mod lost_services;
 mod maintenance;
 mod metrics;
-pub mod proxied;
+pub mod proxied_clients;
 pub mod service_stats;
 pub mod subscribers;
 pub mod switches;
@@ -24,9 +24,9 @@ use bytes::Bytes;
 
 use self::switches::SwitchStore;
 use super::base::bugs;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
 use super::base::readiness::Readiness as LogReadiness;
-use super::base::shared::SharedDependencies;
 use crate::service::base::caller::Caller;
 use domain::model::{Endpoint, NamespaceId, ServiceKey, validate};
 use domain::naming::{Filter, HEARTBEAT_INTERVAL_MS, Instance, Kind, Metadata, Registry};
@@ -107,7 +107,7 @@ impl NewInstance<'_> {
     ///
     /// # Errors
     /// A value is invalid.
-    pub fn check(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
+    pub fn validate(self, metadata_max: usize) -> Result<(Endpoint, Instance)> {
         let endpoint = self.endpoint()?;
         validate::host(&endpoint.ip).map_err(illegal_name_error)?;
         let mut instance = Instance {
@@ -117,7 +117,7 @@ impl NewInstance<'_> {
         };
         bugs::inject_instance_bug(&mut instance);
         check_metadata(&instance.metadata, metadata_max)?;
-        // This rule applies only to registrations; reading allows more names.
+        // Underscores in cluster names are rejected only at registration; queries accept them.
         if endpoint.cluster.contains('_') {
             return Err(Error::Invalid(format!(
                 "Instance 'clusterName' should be characters with only 0-9a-zA-Z-. (current: {})",
@@ -154,8 +154,8 @@ impl NewInstance<'_> {
 pub struct Deregistration {
     /// The instance's address and cluster. If it is not in this cluster, all other clusters are searched.
     pub endpoint: Endpoint,
-    /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it is wrong, nothing
-    /// happens, as observed in Nacos.
+    /// The instance kind (ephemeral or persistent) that the client has specified, if any. If it does not
+    /// match the instance, the deregistration is ignored, as observed in Nacos.
     pub kind: Option<Kind>,
 }
 
@@ -215,27 +215,27 @@ pub fn parse_cluster_filter(clusters: &str, healthy_only: bool) -> Result<Filter
 #[derive(Debug)]
 pub struct ServiceRegistry {
     log: ReplicatedLog,
-    /// The running registry.
+    /// The in-memory service registry of this node.
     pub(super) discovery: Arc<Discovery>,
-    /// Runtime switches.
-    board: Arc<SwitchStore>,
+    /// Runtime naming switches (Nacos `SwitchDomain`).
+    switch_store: Arc<SwitchStore>,
     /// Whether replicated data may be served.
     readiness: Arc<LogReadiness>,
     settings: settings::Naming,
 }
 
 impl ServiceRegistry {
-    /// Creates the registry service. `discovery` and `board` must be notified of state changes.
+    /// Creates the registry service. `discovery` and `switch_store` must be notified of state changes.
     pub fn new(
         shared: &SharedDependencies,
         discovery: Arc<Discovery>,
-        board: Arc<SwitchStore>,
+        switch_store: Arc<SwitchStore>,
         settings: settings::Naming,
     ) -> ServiceRegistry {
         ServiceRegistry {
             log: shared.log.clone(),
             discovery,
-            board,
+            switch_store,
             readiness: Arc::clone(&shared.readiness),
             settings,
         }
@@ -278,7 +278,7 @@ impl ServiceRegistry {
     /// Deregisters an instance, even if this node does not know it.
     ///
     /// # Errors
-    /// This node is still starting; for a persistent instance also as for any write.
+    /// This node is still starting, or the Raft write for a persistent instance fails.
     pub async fn deregister(
         &self,
         service: ServiceKey,
@@ -289,7 +289,7 @@ impl ServiceRegistry {
         bugs::inject_deregistration_bug(&mut endpoint);
         let kind = match kind.or_else(|| self.known_instance_kind(&service, &endpoint)) {
             Some(kind) => kind,
-            None => self.kind_after_catch_up(&service, &endpoint).await,
+            None => self.instance_kind_after_catch_up(&service, &endpoint).await,
         };
         match kind {
             Kind::Ephemeral => {
@@ -308,7 +308,7 @@ impl ServiceRegistry {
         }
     }
 
-    /// The kind of an instance for which the client specified none: that of the existing instance, or that of the
+    /// Infers whether an instance is ephemeral or persistent, from the existing instance or else from its
     /// service. `None` if this node knows neither.
     fn known_instance_kind(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Kind> {
         self.discovery.with_registry(|registry, _| {
@@ -320,9 +320,9 @@ impl ServiceRegistry {
         })
     }
 
-    /// As [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still unknown, returns the default
-    /// set by operators.
-    async fn kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
+    /// Like [`ServiceRegistry::known_instance_kind`], but first catches up with the log. If the kind is still
+    /// unknown, returns the default set by operators.
+    async fn instance_kind_after_catch_up(&self, service: &ServiceKey, endpoint: &Endpoint) -> Kind {
         // Without a quorum, fall back to the local state.
         if self.readiness.wait_until_log_readable().await.is_err() || self.log.catch_up().await.is_err() {
             tracing::debug!(%service, "cannot determine whether the instance to deregister is ephemeral or persistent: no quorum");
@@ -336,7 +336,7 @@ impl ServiceRegistry {
     /// heartbeat in milliseconds, or `None` if the instance is unknown and the client must register.
     ///
     /// # Errors
-    /// As [`ServiceRegistry::register`].
+    /// Same as [`ServiceRegistry::register`].
     pub async fn heartbeat(
         &self,
         service: ServiceKey,
@@ -388,25 +388,25 @@ impl ServiceRegistry {
         &self,
         service: ServiceKey,
         endpoint: Endpoint,
-        what: OperationKind,
+        kind: OperationKind,
     ) -> Result<OperationResult> {
         let operation = InstanceOperation {
             service,
             endpoint,
-            what,
+            kind,
         };
         let named = operation.service.grouped_name().to_owned();
         match self.discovery.handle_operation(operation).await {
-            OperationResult::WrongKind(holds) => Err(wrong_kind_error(&named, holds)),
+            OperationResult::WrongKind(holds) => Err(instance_kind_mismatch_error(&named, holds)),
             OperationResult::Full => Err(Error::Overloaded(
                 "this node has reached its instance limit".to_owned(),
             )),
-            OperationResult::NotHere => Err(Error::Unavailable(
+            OperationResult::NotExecuted => Err(Error::Unavailable(
                 "the service registry on this node is starting".to_owned(),
             )),
-            done @ (OperationResult::Yes | OperationResult::Beat { .. } | OperationResult::UnknownBeat) => {
-                Ok(done)
-            }
+            done @ (OperationResult::Success
+            | OperationResult::Beat { .. }
+            | OperationResult::UnknownBeat) => Ok(done),
         }
     }
 
@@ -421,7 +421,7 @@ impl ServiceRegistry {
     }
 
     /// `ip:port_healthy` for every instance of a service.
-    pub fn statuses(&self, service: &ServiceKey) -> Vec<String> {
+    pub fn instance_statuses(&self, service: &ServiceKey) -> Vec<String> {
         self.discovery.with_registry(|registry, _| {
             let instances = registry.instances(service);
             instances
@@ -438,13 +438,13 @@ impl ServiceRegistry {
     /// Queries for the service cannot be served yet.
     pub fn check_service_readable(&self, service: &ServiceKey) -> Result<()> {
         if let Err(not_yet) = self.readiness.check_log_readable() {
-            return match self.kind(service) {
+            return match self.service_kind(service) {
                 Some(Kind::Ephemeral) => check_ready(self.discovery.service_readiness(service)),
                 Some(Kind::Persistent) | None => Err(not_yet),
             };
         }
         match check_ready(self.discovery.service_readiness(service)) {
-            Err(_) if self.kind(service) == Some(Kind::Persistent) => Ok(()),
+            Err(_) if self.service_kind(service) == Some(Kind::Persistent) => Ok(()),
             ready => ready,
         }
     }
@@ -460,17 +460,17 @@ impl ServiceRegistry {
 }
 
 fn check_ready(readiness: Readiness) -> Result<()> {
-    let why = match readiness {
+    let reason = match readiness {
         Readiness::Ready | Readiness::Provisional => return Ok(()),
         Readiness::Loading => "the service registry is loading",
         Readiness::AwaitingClients => "waiting for clients to reconnect",
     };
     Err(Error::Unavailable(format!(
-        "server is STARTING now, {why}, please try again later!"
+        "server is STARTING now, {reason}, please try again later!"
     )))
 }
 
-pub(super) fn wrong_kind_error(service: &str, holds: Kind) -> Error {
+pub(super) fn instance_kind_mismatch_error(service: &str, holds: Kind) -> Error {
     let (other, kind) = match holds {
         Kind::Ephemeral => ("persistent", "ephemeral"),
         Kind::Persistent => ("ephemeral", "persistent"),

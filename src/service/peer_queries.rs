@@ -3,7 +3,7 @@
 //!
 //! Most information for operators is the same on every node, but connections and their state are known only to their
 //! own node. The node that receives the request therefore queries all other members concurrently, each over a separate
-//! connection to its peer port ([`Call::Ask`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
+//! connection to its peer port ([`Call::Query`]). A member that does not respond within `PEER_QUERY_TIMEOUT` is omitted, and the
 //! response says so if the API allows it.
 //!
 //! Queries and responses are the types below, encoded as JSON. Unknown fields are ignored and unknown queries are
@@ -32,7 +32,7 @@ const PEER_QUERY_TIMEOUT: Duration = Duration::from_secs(4);
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub(super) enum PeerQuery {
-    /// The load of the node. Returns a [`Load`](super::cluster::nodes::Load).
+    /// The load of the node. Returns a [`NodeLoad`](super::cluster::nodes::NodeLoad).
     Load {},
     /// The subscribers of a service. Returns [`SubscriberList`](super::naming::subscribers::SubscriberList).
     Subscribers {
@@ -65,7 +65,7 @@ pub(super) enum PeerQuery {
         /// MD5s of the latest versions, by gray name. The stable version has an empty name.
         newest: BTreeMap<String, String>,
     },
-    /// Notifies the listeners of a config that do not have the latest version again. Returns their number.
+    /// Resends the change notification to the outdated listeners of a config. Returns their number.
     NotifyLate {
         /// ID of the namespace.
         namespace: String,
@@ -75,7 +75,7 @@ pub(super) enum PeerQuery {
         data_id: String,
     },
     /// Statistics of these services. Returns a list of `ServiceStats`.
-    ServiceNotes(Vec<NamedService>),
+    ServiceNotes(Vec<QueriedService>),
     /// The services and configs that these clients use. Returns a list of `ClientDependencies`.
     Links(DependencyQuery),
     /// The clients that would see a gray version of a config. Returns `GrayRuleMatches`.
@@ -86,7 +86,7 @@ pub(super) enum PeerQuery {
         group: String,
         /// Data ID of the config.
         data_id: String,
-        /// Kind of the rule.
+        /// Kind of the gray rule.
         kind: String,
         /// Expression of the gray rule.
         expression: String,
@@ -106,9 +106,9 @@ pub(super) enum PeerQuery {
         /// `ip:port` of the node to which the other clients are redirected. Without it, each client chooses a node.
         to: Option<String>,
     },
-    /// Digests of the state after these log entries. Returns `StateDigests`.
+    /// Digests of the replicated state after these log entries. Returns `StateDigests`.
     Points {
-        /// Indices of the entries.
+        /// Indices of the Raft log entries.
         at: Vec<u64>,
     },
     /// The requests that would be rejected if logins were required. Returns a list.
@@ -128,7 +128,7 @@ pub(super) enum PeerQuery {
     Member {},
     /// The client-facing addresses of the members. Returns a list.
     ClientAddresses {},
-    /// The load history of the node. Returns a list of [`Point`](super::cluster::trends::Point)s.
+    /// The load history of the node. Returns a list of [`Point`](super::cluster::load_history::Point)s.
     Trends {
         /// If true, the last day, otherwise the last hour.
         day: bool,
@@ -145,28 +145,28 @@ pub(super) enum PeerQuery {
         /// ID of the client.
         id: String,
     },
-    /// Records console logouts, each with its session number and the expiry of its last token as Unix time in seconds.
-    /// Returns null.
+    /// Records console logouts, each with its session ID and the expiry of its last token as Unix time in
+    /// seconds. Returns null.
     EndLogins {
         /// The sessions that were logged out.
         logins: Vec<(u64, u64)>,
     },
     /// The console sessions that were logged out. Returns a list as in [`PeerQuery::EndLogins`].
     EndedLogins {},
-    /// Dismisses a lost service. Returns null.
-    DismissLost(NamedService),
+    /// Dismisses the report that a service has lost all instances. Returns null.
+    DismissLost(QueriedService),
     /// Removes the instances that the node keeps because their proxy has failed. Returns their number.
     DropKept {},
     /// The connections that closed around a given time. Returns a list.
     Departed {
-        /// The time, as Unix time in milliseconds.
+        /// Approximate disconnect time, as Unix time in milliseconds.
         at_ms: i64,
         /// Selects the connections that had registered an instance of this service.
-        service: Option<NamedService>,
+        service: Option<QueriedService>,
         /// Without a service, selects the connections from this address that listened to configs.
         ip: String,
     },
-    /// The deliveries of the node to the webhook with this ID. Returns a list.
+    /// The node's delivery attempts for the webhook with this ID. Returns a list.
     Deliveries(String),
     /// Problems that only the node knows about. Returns a set of alerts, for webhooks.
     Troubles {},
@@ -187,7 +187,7 @@ pub(super) enum PeerQuery {
 /// Identifies a service in a peer query.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default)]
-pub(super) struct NamedService {
+pub(super) struct QueriedService {
     /// ID of the namespace.
     namespace: String,
     /// Group of the service.
@@ -196,9 +196,9 @@ pub(super) struct NamedService {
     service: String,
 }
 
-impl NamedService {
-    pub(super) fn from_key(service: &ServiceKey) -> NamedService {
-        NamedService {
+impl QueriedService {
+    pub(super) fn from_key(service: &ServiceKey) -> QueriedService {
+        QueriedService {
             namespace: service.namespace().to_owned(),
             group: service.group().to_owned(),
             service: service.name().to_owned(),
@@ -270,8 +270,8 @@ pub(super) struct DependencyQuery {
 pub struct ClientMetricsRequest {
     /// Address of the clients: the one that they report, or that of the connection.
     pub ip: String,
-    /// Keys of the queried config (`dataId+group+namespace`), in each spelling that a client may use. If empty, clients
-    /// report only about themselves.
+    /// Keys of the queried config (`dataId+group+namespace`), in each form that a client may use. If empty,
+    /// clients report only about themselves.
     pub keys: Vec<String>,
 }
 
@@ -279,7 +279,7 @@ pub struct ClientMetricsRequest {
 #[derive(Clone, Debug)]
 pub struct PeerQuerier {
     consensus: Handle,
-    /// Knows which members this node is connected to.
+    /// Tracks which members this node is connected to.
     discovery: Arc<Discovery>,
     /// Identity and token for calls to other nodes.
     pub(super) credentials: Credentials,
@@ -288,7 +288,7 @@ pub struct PeerQuerier {
 }
 
 impl PeerQuerier {
-    /// Queries the members that `consensus` knows. `stopping` cancels pending queries.
+    /// Creates a querier for the members that `consensus` knows. `stopping` cancels pending queries.
     pub fn new(
         consensus: Handle,
         discovery: Arc<Discovery>,
@@ -325,11 +325,11 @@ impl PeerQuerier {
     where
         T: DeserializeOwned + Send + 'static,
     {
-        let mut answers = self.query_selected(question, |member| member.id.0 == node).await;
-        answers.pop().and_then(|(_, answer)| answer)
+        let mut responses = self.query_selected(question, |member| member.id.0 == node).await;
+        responses.pop().and_then(|(_, response)| response)
     }
 
-    /// As [`PeerQuerier::query_selected`], for a thread that may block.
+    /// Like [`PeerQuerier::query_selected`], for a blocking thread.
     pub(super) fn query_blocking<T>(
         &self,
         question: &PeerQuery,
@@ -359,14 +359,14 @@ impl PeerQuerier {
             .map(|member| {
                 let (credentials, question) = (self.credentials.clone(), question.clone());
                 let to = member.clone();
-                let answer = async move { query(credentials, &to, question).await };
-                (member.clone(), self.stopping.spawn(answer))
+                let response = async move { query(credentials, &to, question).await };
+                (member.clone(), self.stopping.spawn(response))
             })
             .collect();
-        let mut answers = Vec::with_capacity(asked.len());
-        for (member, answer) in asked {
-            let answer = answer.await.ok().flatten();
-            let read = answer.and_then(|answer| serde_json::from_slice(&answer).ok());
+        let mut responses = Vec::with_capacity(asked.len());
+        for (member, response) in asked {
+            let response = response.await.ok().flatten();
+            let read = response.and_then(|response| serde_json::from_slice(&response).ok());
             if read.is_none() {
                 tracing::info!(
                     node = member.id.0,
@@ -374,9 +374,9 @@ impl PeerQuerier {
                     "member did not respond to a peer query"
                 );
             }
-            answers.push((member, read));
+            responses.push((member, read));
         }
-        answers
+        responses
     }
 
     /// Queries only the members that this node is connected to, because unreachable ones would delay the result.
@@ -385,10 +385,13 @@ impl PeerQuerier {
         T: DeserializeOwned + Send + 'static,
     {
         let connected = self.connected_member_ids();
-        let answers = self
+        let responses = self
             .query_selected(question, |member| connected.contains(&member.id.0))
             .await;
-        answers.into_iter().filter_map(|(_, answer)| answer).collect()
+        responses
+            .into_iter()
+            .filter_map(|(_, response)| response)
+            .collect()
     }
 
     /// Sends a query to the connected members and ignores their responses.
@@ -403,9 +406,9 @@ pub(super) fn encode_json(value: &impl Serialize) -> Option<Bytes> {
 }
 
 async fn query(credentials: Credentials, member: &Member, question: Bytes) -> Option<Bytes> {
-    match call_member(&credentials, member, &Call::Ask(question), PEER_QUERY_TIMEOUT).await? {
-        CallReply::Answer(answer) => Some(answer),
-        // The member probably runs an older version.
+    match call_member(&credentials, member, &Call::Query(question), PEER_QUERY_TIMEOUT).await? {
+        CallReply::Answer(response) => Some(response),
+        // Treat any other reply as no response: the member probably runs an older version.
         _ => None,
     }
 }
@@ -430,7 +433,7 @@ pub(super) async fn call_member(
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::service::cluster::nodes::Load;
+    use crate::service::cluster::nodes::NodeLoad;
 
     #[test]
     fn queries_round_trip_and_unknown_ones_are_rejected() {
@@ -468,7 +471,7 @@ mod tests {
         }
         assert!(serde_json::from_slice::<PeerQuery>(br#"{"future":{}}"#).is_err());
         let more = br#"{"address":"a:1","clients":2,"newer":true}"#;
-        let load: Load = serde_json::from_slice(more).expect("what is known of it");
+        let load: NodeLoad = serde_json::from_slice(more).expect("what is known of it");
         assert_eq!((load.address.as_str(), load.clients), ("a:1", 2));
     }
 }

@@ -12,9 +12,9 @@ pub use self::scheduled::{ScheduleWaker, run_proposal_cleanup, run_scheduled_pub
 pub use self::views::{ApprovalRulesView, ListedProposal};
 use super::access::{Access, AccessRequirement, ApiArea, Identity};
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
 use super::syntax::SyntaxChecker;
 use domain::access::Action;
 use domain::config::batch::{BatchStepError, StepChange, StepPrecondition};
@@ -32,11 +32,12 @@ const COMMENT_BYTES_MAX: usize = 4_096;
 const COMMENTS_PER_USER_MAX: usize = 50;
 /// Number of comments on a proposal beyond which only its author, and users who may publish it, can add more.
 const READER_COMMENTS_MAX: usize = 80;
-/// Maximum length of the patterns in a rule, in bytes.
+/// Maximum length of the patterns in an approval rule, in bytes.
 const PATTERN_BYTES_MAX: usize = 256;
 /// Maximum number of approvals that a rule may require.
 const APPROVALS_MAX: u32 = 10;
-/// Number of proposals whose contents are prepared concurrently. Preparing parses configs and unpacks skills.
+/// Number of proposals whose contents are rendered for review concurrently. Rendering parses configs and
+/// unpacks skills.
 const REVIEW_CONCURRENCY: usize = 2;
 
 /// The proposals of the cluster.
@@ -63,12 +64,12 @@ impl Proposals {
         }
     }
 
-    /// Applies an edit to a proposal, and returns its number. Users who may read a config may propose changes to it,
-    /// comment, and revise or withdraw their own proposals. Everything else requires write permission, and rules
-    /// require an administrator. [`ScheduledTime::is_guarded`] is set here.
+    /// Applies an edit to a proposal, and returns its ID. Users who may read a config may propose changes to
+    /// it, comment, and revise or withdraw their own proposals. Everything else requires write permission,
+    /// and rules require an administrator. [`ScheduledTime::is_guarded`] is set here.
     ///
     /// # Errors
-    /// The edit is rejected, or some nodes do not support it yet; otherwise as for any write.
+    /// The edit is rejected, some nodes do not support it yet, or the Raft write fails.
     pub async fn edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<u64> {
         self.prepare_edit(caller, &mut edit).await?;
         self.commit(caller, edit).await
@@ -78,16 +79,16 @@ impl Proposals {
     /// have.
     ///
     /// # Errors
-    /// Those of [`Proposals::edit`].
+    /// Same as [`Proposals::edit`].
     pub async fn dry_run_edit(&self, caller: &Caller, mut edit: ProposalEdit) -> Result<Vec<String>> {
         self.prepare_edit(caller, &mut edit).await?;
         let author = caller.author();
-        self.read_tables(move |state| state.preview_warnings(edit, &author))
+        self.read_storage(move |state| state.preview_warnings(edit, &author))
             .await
     }
 
     async fn prepare_edit(&self, caller: &Caller, change: &mut ProposalEdit) -> Result<()> {
-        // An area without authentication does not identify the client.
+        // Callers are anonymous in an API area without authentication, but a proposal needs an author.
         if caller.address.is_some()
             && self.access.requires_auth(ApiArea::Access)
             && !self.access.requires_auth(caller.area)
@@ -101,18 +102,18 @@ impl Proposals {
         for step in change
             .steps
             .iter_mut()
-            .filter(|step| step.expected == StepPrecondition::Anything)
+            .filter(|step| step.expected == StepPrecondition::Any)
         {
             let live = self.state.current_version(&ProposedChange::from_batch_step(step));
-            step.expected = live.map_or(StepPrecondition::Nothing, |live| {
+            step.expected = live.map_or(StepPrecondition::Absent, |live| {
                 StepPrecondition::Content(live.md5)
             });
         }
         validate_edit(change)?;
-        self.log.require_feature(Feature::Proposals, "proposals need")?;
+        self.log.require_feature(Feature::Proposals, "proposals")?;
         if change.resource.is_some() {
             self.log
-                .require_feature(Feature::AiProposals, "proposals for prompts and skills need")?;
+                .require_feature(Feature::AiProposals, "proposals for prompts and skills")?;
         }
         let known = match change.edit.target_id_and_revision() {
             (Some(id), _) => Some(self.require_proposal(id).await?),
@@ -120,14 +121,16 @@ impl Proposals {
         };
         let proposed = change.proposed_changes();
         self.check_edit_permission(caller, &change.edit, &proposed, known.as_ref())?;
-        self.check_changes_locally_owned(caller, &proposed)?;
+        self.check_namespaces_writable(caller, &proposed)?;
         let Some(known) = known else {
-            return self.prepare_new(caller, &mut change.edit, proposed).await;
+            return self
+                .prepare_new_proposal(caller, &mut change.edit, proposed)
+                .await;
         };
         if !matches!(change.edit, Edit::Comment { .. }) {
-            // The permissions were checked for the contents of this revision.
+            // Require the current proposal revision, because the permissions were checked for its contents.
             known
-                .check_open_revision(change.edit.target_id_and_revision().1)
+                .ensure_open_at_revision(change.edit.target_id_and_revision().1)
                 .map_err(rejection_error)?;
         }
         match &mut change.edit {
@@ -202,12 +205,12 @@ impl Proposals {
         Ok(())
     }
 
-    fn check_changes_locally_owned(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
+    fn check_namespaces_writable(&self, caller: &Caller, all: &[ProposedChange]) -> Result<()> {
         all.iter()
-            .try_for_each(|one| self.log.check_locally_owned(caller, &one.namespace()))
+            .try_for_each(|one| self.log.check_namespace_writable(caller, &one.namespace()))
     }
 
-    async fn prepare_new(
+    async fn prepare_new_proposal(
         &self,
         caller: &Caller,
         edit: &mut Edit,
@@ -235,10 +238,10 @@ impl Proposals {
             .account_id(caller.user());
         self.state
             .proposal_index()
-            .check_open_limit(caller.user(), account)
-            .map_err(|refusal| match refusal {
+            .check_open_proposal_limit(caller.user(), account)
+            .map_err(|rejection| match rejection {
                 ProposalError::TooMany => rejection_error(ProposalError::TooManyOpen),
-                refusal => rejection_error(refusal),
+                rejection => rejection_error(rejection),
             })?;
         match time {
             Some(time) => self.prepare_schedule(caller, time, 0, proposed).await,
@@ -246,7 +249,7 @@ impl Proposals {
         }
     }
 
-    /// Rejects a scheduled time for the proposal `id` that is known to fail.
+    /// Rejects a publish time for the proposal `id` if publishing is already known to fail at that time.
     async fn prepare_schedule(
         &self,
         caller: &Caller,
@@ -257,16 +260,16 @@ impl Proposals {
         if time.at_ms <= clock::wall_ms() {
             return Err(Error::Invalid("the scheduled time is in the past".to_owned()));
         }
-        if matches!(caller.who, Identity::Program(_)) {
+        if matches!(caller.identity, Identity::OidcClient(_)) {
             return Err(Error::Invalid(
                 "the permissions of this client cannot be verified at the scheduled time: schedule the proposal as a \
                  user or with an API token"
                     .to_owned(),
             ));
         }
-        let has_rights = matches!(caller.who, Identity::User(_) | Identity::Token(_));
+        let has_rights = matches!(caller.identity, Identity::User(_) | Identity::Token(_));
         time.is_guarded = has_rights && self.access.requires_auth(ApiArea::Access);
-        let timed = self.read_tables(Reader::scheduled_proposals).await?;
+        let timed = self.read_storage(Reader::scheduled_proposals).await?;
         match timed
             .iter()
             .find(|other| other.id != id && other.has_common_target(&proposed))
@@ -276,8 +279,8 @@ impl Proposals {
                  published",
                 other.id
             ))),
-            // Each version of an MCP server or agent includes a list of all versions, from which the other proposal's
-            // version would be missing.
+            // Two scheduled proposals for one MCP server or agent conflict: each rewrites its version list,
+            // which would omit the version of the other.
             Some(other)
                 if other
                     .configs
@@ -293,7 +296,7 @@ impl Proposals {
             }
             Some(_) => self.log.require_feature(
                 Feature::ProposalChecks,
-                "multiple scheduled changes to one config need",
+                "multiple scheduled changes to one config",
             ),
             None => Ok(()),
         }
@@ -302,17 +305,17 @@ impl Proposals {
     /// Checks conditions that may have changed since a proposal was opened and that the state machine does not know.
     /// Returns whether the proposal contains only removals.
     async fn check_publish(&self, caller: &Caller, proposal: &Proposal) -> Result<bool> {
-        self.check_changes_locally_owned(caller, &proposal.configs)?;
+        self.check_namespaces_writable(caller, &proposal.configs)?;
         if let Some(wanted) = &proposal.rules {
             return self.check_rules(wanted).map(|()| false);
         }
         let id = proposal.id;
-        for step in self.read_tables(move |state| state.proposal_contents(id)).await? {
+        for step in self.read_storage(move |state| state.proposal_contents(id)).await? {
             if let StepChange::Publish(mut publish) = step.change {
                 let checked = self.checks.check_syntax(&mut publish, false).await;
                 checked.map_err(|error| match error {
-                    Error::Invalid(why) => Error::Invalid(format!(
-                        "{}/{}: {why}",
+                    Error::Invalid(reason) => Error::Invalid(format!(
+                        "{}/{}: {reason}",
                         publish.key.group(),
                         publish.key.data_id()
                     )),
@@ -325,12 +328,12 @@ impl Proposals {
 
     fn check_rules(&self, wanted: &ProposedRules) -> Result<()> {
         let (namespace, rules) = (NamespaceId::new(&wanted.namespace_id), &wanted.rules);
-        // Rules can outlive their namespace, and must be removable then.
+        // Approval rules can outlive their namespace, and must be removable then.
         if self.state.namespace(&namespace).is_none()
             && self
                 .state
                 .approval_rules()
-                .is_replacement_as_strict(&namespace, rules)
+                .are_new_rules_at_least_as_strict(&namespace, rules)
         {
             return Err(Error::NotFound(format!(
                 "no namespace has the ID {namespace}: run `rnacos namespace ls` to list the IDs"
@@ -338,13 +341,13 @@ impl Proposals {
         }
         if rules.len() > RULES_MAX {
             return Err(Error::Invalid(format!(
-                "at most {RULES_MAX} rules can be set per request"
+                "at most {RULES_MAX} approval rules can be set per request"
             )));
         }
-        // With a higher number of approvals, neither the configs nor the rule could ever be changed.
+        // Cap the required approvals; otherwise a rule could block all changes to its configs and to itself.
         if rules.iter().any(|rule| rule.approvals > APPROVALS_MAX) {
             return Err(Error::Invalid(format!(
-                "a rule can require at most {APPROVALS_MAX} approvals"
+                "an approval rule can require at most {APPROVALS_MAX} approvals"
             )));
         }
         if rules
@@ -365,21 +368,21 @@ impl Proposals {
             .await?
         {
             Outcome::ProposalDone(id) => return Ok(id),
-            Outcome::ProposalRefused(refusal) => return Err(rejection_error(refusal)),
+            Outcome::ProposalRefused(rejection) => return Err(rejection_error(rejection)),
             Outcome::BatchRefused { reason, .. } => reason,
-            Outcome::ResourceRefused => BatchStepError::Unexpected,
+            Outcome::ResourceRefused => BatchStepError::PreconditionFailed,
             other => return Err(unexpected_outcome_error(other)),
         };
         Err(Error::Conflict(format!("{reason}; nothing was published")))
     }
 
     async fn require_proposal(&self, id: u64) -> Result<Proposal> {
-        let found = self.read_tables(move |state| state.proposal(id)).await?;
+        let found = self.read_storage(move |state| state.proposal(id)).await?;
         found.ok_or_else(|| rejection_error(ProposalError::Missing))
     }
 
-    /// Reads the tables on a thread that may block.
-    async fn read_tables<T: Send + 'static>(
+    /// Reads from storage on a blocking thread.
+    async fn read_storage<T: Send + 'static>(
         &self,
         read: impl FnOnce(&Reader) -> std::result::Result<T, ReadError> + Send + 'static,
     ) -> Result<T> {
@@ -417,10 +420,10 @@ fn check_change_permissions(
     })
 }
 
-fn rejection_error(refusal: ProposalError) -> Error {
-    match refusal {
-        ProposalError::Missing => Error::NotFound(refusal.to_string()),
-        refusal => Error::Conflict(refusal.to_string()),
+fn rejection_error(rejection: ProposalError) -> Error {
+    match rejection {
+        ProposalError::Missing => Error::NotFound(rejection.to_string()),
+        rejection => Error::Conflict(rejection.to_string()),
     }
 }
 
@@ -450,7 +453,7 @@ fn validate_edit(
     }
     if text > COMMENT_BYTES_MAX {
         return Err(Error::Invalid(format!(
-            "the text exceeds the maximum length of {COMMENT_BYTES_MAX}"
+            "the reason or comment exceeds the maximum length of {COMMENT_BYTES_MAX} bytes"
         )));
     }
     Ok(())

@@ -3,29 +3,29 @@
 //!
 //! | Stage | Purpose |
 //! |---|---|
-//! | plan | a topic turns a request into a [`Release`], without side effects |
+//! | plan | a service turns a request into a [`Release`], without side effects |
 //! | permit | checks the permission for everything that the release writes |
 //! | check | validates the size, the owner of the namespace, and the syntax of the contents |
-//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::routing::ReleaseOptions) |
+//! | route | immediate, emergency, proposal, or scheduled; see [`ReleaseOptions`](super::base::release_options::ReleaseOptions) |
 //! | commit | one log entry. The state machine checks preconditions and rules when it applies the entry |
 //!
 //! A dry run takes the same path, but instead of committing it asks the state machine what the outcome would be.
 
-mod value;
+mod model;
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
 use serde::Serialize;
 
-use self::value::ReleaseEntryKind;
-pub use self::value::{Publication, Release};
+use self::model::ReleaseEntryKind;
+pub use self::model::{Publication, Release};
 use super::access::{Access, AccessRequirement};
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::{table_read_error, unexpected_outcome_error};
-use super::base::routing::ProposalOptions;
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::{table_read_error, unexpected_outcome_error};
+use super::base::release_options::ProposalOptions;
 use super::proposals::Proposals;
 use super::syntax::SyntaxChecker;
 use domain::access::{Action, Resource};
@@ -36,12 +36,12 @@ use domain::proposal::{Edit, ScheduledTime};
 use domain::state::{BATCH_STEPS_MAX, Feature, Outcome, ProposalEdit, Reader};
 use engine::error::{Error, Result};
 
-/// Maximum length of the reason that the history keeps with each change, in characters.
+/// Maximum length of the change message that the config history stores with each change, in characters.
 const REASON_LENGTH_MAX: usize = 1_024;
-/// Number of recent audit rows that are searched for a release when a caller adds changes to it.
+/// Number of recent audit rows that are searched to verify the author of a release that is being extended.
 const SCANNED_AUDIT_ROWS_MAX: usize = 100_000;
 
-/// Runs releases through the pipeline.
+/// Validates, authorizes and commits releases (atomic sets of config or AI registry changes).
 #[derive(Debug)]
 pub struct Releases {
     /// The syntax rules of the namespaces.
@@ -61,9 +61,10 @@ pub struct Releases {
 pub struct ReleaseResult {
     /// ID of the release, if it was committed and the caller requested the ID. Requires feature level 4.
     pub release: Option<u64>,
-    /// Number of the proposal that was created from the release.
+    /// ID of the proposal that was created from the release.
     pub proposal: Option<u64>,
-    /// Numbers of additional proposals. Each prompt and skill needs its own.
+    /// IDs of additional proposals that were created, because each prompt and skill needs a separate
+    /// proposal.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub more_proposals: Vec<u64>,
     /// True if this was a dry run, so nothing was changed.
@@ -73,8 +74,8 @@ pub struct ReleaseResult {
 }
 
 impl ReleaseResult {
-    /// Merges the result of another part of the release.
-    pub fn add(&mut self, part: ReleaseResult) {
+    /// Merges the result of another part of a multi-part release.
+    pub fn merge(&mut self, part: ReleaseResult) {
         self.release = self.release.or(part.release);
         match self.proposal {
             None => self.proposal = part.proposal,
@@ -98,13 +99,14 @@ impl Releases {
         }
     }
 
-    /// Executes a release atomically, using the route that the caller requested.
+    /// Executes a release atomically, as the caller's options specify: immediately, as a proposal, or as a
+    /// dry run.
     ///
     /// # Errors
     /// See [`Error`]. All errors except `Indeterminate` mean that nothing was done.
     pub async fn execute(&self, caller: &Caller, mut release: Release) -> Result<ReleaseResult> {
         let mut released = ReleaseResult {
-            is_dry_run: caller.routing.is_dry_run,
+            is_dry_run: caller.release_options.is_dry_run,
             ..ReleaseResult::default()
         };
         if release.is_empty() {
@@ -114,11 +116,11 @@ impl Releases {
         let reason = attach_reason(caller, &mut release)?;
         self.validate_release(caller, &mut release, &mut released.warnings)
             .await?;
-        match caller.routing.proposal {
+        match caller.release_options.proposal {
             None => released.release = self.commit(caller, release).await?,
             Some(proposing) => {
                 if !self.state.has_feature(Feature::AiProposals) {
-                    // Older nodes know only the permissions for the configs.
+                    // Older nodes check permissions only per config, not per AI registry entry.
                     release.subject = None;
                 }
                 let edit = to_proposal_edit(proposing, reason, release);
@@ -129,12 +131,12 @@ impl Releases {
         Ok(released)
     }
 
-    /// Whether every node of the cluster supports release routes.
+    /// Whether every node of the cluster supports release options.
     pub fn is_supported_by_all_nodes(&self) -> bool {
         self.state.has_feature(Feature::AiProposals)
     }
 
-    /// Checks one permission of a caller, for a resource that a plan reads or refers to.
+    /// Checks one permission of a caller, for a resource that a planned release reads or refers to.
     ///
     /// # Errors
     /// The caller does not have the permission.
@@ -144,9 +146,9 @@ impl Releases {
     }
 
     fn check_release_permissions(&self, caller: &Caller, release: &Release) -> Result<()> {
-        let action = caller.routing.required_action();
+        let action = caller.release_options.required_action();
         if let Some((namespace, name)) = &release.subject {
-            return self.check_permission(caller, Resource::ai(namespace, Some(name)), action);
+            return self.check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), action);
         }
         let mut keys = release.steps.iter().map(|step| step.key());
         keys.try_for_each(|key| self.check_permission(caller, Resource::config(key), action))
@@ -182,12 +184,14 @@ impl Releases {
         warnings: &mut Vec<String>,
     ) -> Result<()> {
         self.check_memory(release)?;
-        let is_together = matches!(release.form, ReleaseEntryKind::Together);
+        let is_together = matches!(release.entry_kind, ReleaseEntryKind::Batch);
         if is_together {
             self.log
-                .require_feature(Feature::ConfigBatches, "changes to several configs together need")?;
+                .require_feature(Feature::ConfigBatches, "changes to several configs together")?;
         }
-        if release.steps.len() > BATCH_STEPS_MAX && !matches!(release.form, ReleaseEntryKind::Listed(_)) {
+        if release.steps.len() > BATCH_STEPS_MAX
+            && !matches!(release.entry_kind, ReleaseEntryKind::RemoveByIds(_))
+        {
             return Err(Error::TooLarge(format!(
                 "at most {BATCH_STEPS_MAX} configs can be changed together, got {}",
                 release.steps.len()
@@ -195,16 +199,16 @@ impl Releases {
         }
         // Deletions are allowed in a read-only synced namespace: deleting a prompt or skill that differs lets the sync
         // fetch the other site's content.
-        if let ReleaseEntryKind::Resource(put) = &release.form
+        if let ReleaseEntryKind::Resource(put) = &release.entry_kind
             && put.resource.is_some()
         {
-            self.log.check_locally_owned(caller, &put.key.namespace)?;
+            self.log.check_namespace_writable(caller, &put.key.namespace)?;
         }
         for step in &mut release.steps {
             // Gray versions may be removed in a read-only synced namespace, because a pre-existing one must not
             // override the synced config forever.
             if !step.removes_gray_version() {
-                self.log.check_locally_owned(caller, &step.key().namespace_id())?;
+                self.log.check_namespace_writable(caller, &step.key().namespace_id())?;
             }
             let StepChange::Publish(publish) = &mut step.change else {
                 continue;
@@ -216,22 +220,22 @@ impl Releases {
             };
             match checked {
                 Ok(warning) => warnings.extend(warning.map(named)),
-                Err(Error::Invalid(why)) => return Err(Error::Invalid(named(why))),
+                Err(Error::Invalid(reason)) => return Err(Error::Invalid(named(reason))),
                 Err(error) => return Err(error),
             }
         }
         Ok(())
     }
 
-    /// Returns the ID of the release, if the caller requested it.
+    /// Commits a release to the Raft log. Returns its ID, if the caller requested it.
     async fn commit(&self, caller: &Caller, release: Release) -> Result<Option<u64>> {
         let names = RejectionContext::from_release(&release);
         let command = release.into_command();
-        let series = caller.routing.series.as_ref();
+        let series = caller.release_options.multi_part.as_ref();
         if let Some(id) = series.and_then(|series| series.claimed) {
             Box::pin(self.check_author(caller, id)).await?;
         }
-        let outcome = if caller.routing.is_dry_run {
+        let outcome = if caller.release_options.is_dry_run {
             Box::pin(self.log.predict_rejection(caller, &command)).await?
         } else if let Some(series) = series.filter(|_| self.state.has_feature(Feature::ReleaseIds)) {
             Some(Box::pin(self.log.propose_release_part(caller, series, command)).await?)
@@ -242,7 +246,7 @@ impl Releases {
             Some(Outcome::Released(id)) => Ok(Some(id)),
             None => Ok(None),
             Some(done) if done.is_change_applied() => Ok(None),
-            Some(refusal) => Err(names.error(refusal)),
+            Some(rejection) => Err(names.error(rejection)),
         }
     }
 
@@ -273,7 +277,7 @@ impl Releases {
     }
 
     async fn propose(&self, caller: &Caller, edit: ProposalEdit, released: &mut ReleaseResult) -> Result<()> {
-        if caller.routing.is_dry_run {
+        if caller.release_options.is_dry_run {
             released
                 .warnings
                 .extend(self.proposals.dry_run_edit(caller, edit).await?);
@@ -309,18 +313,19 @@ fn to_proposal_edit(proposing: ProposalOptions, reason: String, release: Release
     ProposalEdit {
         edit,
         steps: release.steps,
-        resource: match release.form {
+        resource: match release.entry_kind {
             ReleaseEntryKind::Resource(put) => Some(put),
             _ => None,
         },
     }
 }
 
-/// Sets the caller's reason on the steps. A proposal has one reason for all of its steps, which is returned.
+/// Attaches the caller's change message to the steps of a release. For a proposal, returns the single message
+/// that covers all steps.
 fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
-    let reason = &caller.routing.reason;
-    if caller.routing.proposal.is_some() {
-        if !caller.routing.emergency.is_empty() {
+    let reason = &caller.release_options.reason;
+    if caller.release_options.proposal.is_some() {
+        if !caller.release_options.emergency.is_empty() {
             return Err(Error::Invalid(
                 "an emergency change is published immediately: it cannot be proposed or scheduled".to_owned(),
             ));
@@ -337,7 +342,7 @@ fn attach_reason(caller: &Caller, release: &mut Release) -> Result<String> {
     }
     if reason.chars().count() > REASON_LENGTH_MAX {
         return Err(Error::Invalid(format!(
-            "the message exceeds the maximum length of {REASON_LENGTH_MAX}"
+            "the change message exceeds the maximum length of {REASON_LENGTH_MAX} characters"
         )));
     }
     if !reason.is_empty() {
@@ -358,24 +363,24 @@ struct RejectionContext {
 impl RejectionContext {
     fn from_release(release: &Release) -> RejectionContext {
         let (mut steps, mut resource) = (Vec::new(), String::new());
-        match &release.form {
-            ReleaseEntryKind::Together => steps.extend(release.steps.iter().map(|step| step.key().clone())),
+        match &release.entry_kind {
+            ReleaseEntryKind::Batch => steps.extend(release.steps.iter().map(|step| step.key().clone())),
             ReleaseEntryKind::Resource(put) => {
                 resource = format!("{} {}", put.key.kind.as_str(), put.key.name)
             }
-            ReleaseEntryKind::Plain | ReleaseEntryKind::Listed(_) => {}
+            ReleaseEntryKind::Single | ReleaseEntryKind::RemoveByIds(_) => {}
         }
         RejectionContext { steps, resource }
     }
 
-    fn error(&self, refusal: Outcome) -> Error {
-        match refusal {
+    fn error(&self, rejection: Outcome) -> Error {
+        match rejection {
             Outcome::CasMismatch => Error::CasMismatch,
             Outcome::GrayRefused(error)
             | Outcome::BatchRefused {
                 reason: BatchStepError::Gray(error),
                 ..
-            } => gray_error(error),
+            } => gray_rejection_error(error),
             Outcome::BatchRefused { position, reason } => {
                 let key = usize::try_from(position).ok().and_then(|at| self.steps.get(at));
                 let name = key.map(config_display_name).unwrap_or_default();
@@ -394,8 +399,8 @@ fn config_display_name(key: &ConfigKey) -> String {
     format!("{}/{}", key.group(), key.data_id())
 }
 
-pub(super) fn gray_error(refusal: GrayError) -> Error {
-    let code = match refusal {
+pub(super) fn gray_rejection_error(rejection: GrayError) -> Error {
+    let code = match rejection {
         GrayError::TooMany => 20_010,
         GrayError::RuleFormat => 20_011,
         GrayError::RuleVersion => 20_012,
@@ -403,6 +408,6 @@ pub(super) fn gray_error(refusal: GrayError) -> Error {
     };
     Error::Gray {
         code,
-        text: refusal.to_string(),
+        text: rejection.to_string(),
     }
 }

@@ -9,8 +9,8 @@ use super::{
     webhooks,
 };
 
-/// The interface for adapters. There is one per server, shared by all connections. Its own methods are those that need
-/// several parts.
+/// The service layer that the HTTP and gRPC adapters call. There is one per server, shared by all
+/// connections. Its methods implement the use cases that span several services.
 #[derive(Debug)]
 pub struct Services {
     /// Users, permissions and the audit log.
@@ -27,7 +27,7 @@ pub struct Services {
     pub locks: locks::Locks,
     /// Imports, and sync with a remote registry.
     pub migration: MigrationServices,
-    /// Namespaces.
+    /// Namespace management.
     pub namespaces: namespace::Namespaces,
     /// Services, their instances and their subscribers.
     pub naming: NamingServices,
@@ -45,7 +45,7 @@ pub struct MigrationServices {
     /// Sync with a remote registry.
     pub follow: Arc<follow::RegistrySync>,
     /// The services that the sync reads and writes.
-    pub follower: Arc<follow::SyncDependencies>,
+    pub sync_dependencies: Arc<follow::SyncDependencies>,
     /// Server-side import jobs.
     pub imports: imports::ImportJobs,
     /// Writes imported items.
@@ -56,11 +56,11 @@ pub struct MigrationServices {
 #[derive(Debug)]
 pub struct NamingServices {
     /// Names of services in DNS; `None` if this node has no DNS port.
-    pub dns: Option<dns::Dns>,
+    pub dns: Option<dns::DnsResolver>,
     /// Health details of instances.
     pub health: naming::health::HealthReports,
-    /// Instances behind proxies.
-    pub proxied: Arc<naming::proxied::ProxiedClients>,
+    /// Retains instances while the proxy in front of their clients restarts.
+    pub proxied: Arc<naming::proxied_clients::ProxiedClients>,
     /// Services and their instances.
     pub registry: Arc<naming::ServiceRegistry>,
     /// Clients of the registry.
@@ -74,6 +74,6 @@ pub struct OperationalServices {
     pub backups: Arc<backup::Backups>,
     /// Request counters.
     pub metrics: Arc<Metrics>,
-    /// Systems that are notified of changes.
+    /// Webhooks, which notify external systems of changes.
     pub webhooks: Arc<webhooks::Webhooks>,
 }

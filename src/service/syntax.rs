@@ -5,10 +5,10 @@ use std::sync::Arc;
 use tokio::sync::Semaphore;
 
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::documents::Documents;
 use super::base::log::ReplicatedLog;
-use super::base::outcome::table_read_error;
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::table_read_error;
 use super::namespace::Namespaces;
 use domain::config::{Publish, VersionSelector};
 use domain::model::{NamespaceId, validate};
@@ -42,7 +42,7 @@ impl SyntaxChecker {
         }
     }
 
-    /// The rules of a namespace.
+    /// The syntax check rules of a namespace.
     ///
     /// # Errors
     /// The stored rules cannot be read.
@@ -50,18 +50,18 @@ impl SyntaxChecker {
         Ok(self.documents.get::<Rules>(namespace)?.unwrap_or_default())
     }
 
-    /// Replaces the rules of a namespace, even if the stored ones cannot be read.
+    /// Replaces the syntax check rules of a namespace, even if the stored ones cannot be read.
     ///
     /// # Errors
-    /// There are too many patterns, or some nodes do not support syntax checks yet; otherwise as for any write.
+    /// There are too many patterns, some nodes do not support syntax checks yet, or the Raft write fails.
     pub async fn set_rules(&self, caller: &Caller, namespace: &NamespaceId, rules: &Rules) -> Result<()> {
         self.log
-            .require_feature(Feature::SyntaxCheck, "the syntax check needs")?;
+            .require_feature(Feature::SyntaxCheck, "config syntax checks")?;
         validate::namespace_id(namespace.as_str()).map_err(|invalid| Error::Illegal(invalid.to_string()))?;
         self.namespaces.get(namespace.as_public_str())?;
         if rules.patterns.len() > PATTERNS_MAX {
             return Err(Error::Invalid(format!(
-                "at most {PATTERNS_MAX} patterns can be set per request"
+                "at most {PATTERNS_MAX} syntax check patterns can be set per request"
             )));
         }
         self.documents
@@ -116,7 +116,7 @@ impl SyntaxChecker {
         if mode == Mode::Off {
             return Ok(None);
         }
-        let is_variant = publish.variant != VersionSelector::Formal;
+        let is_variant = publish.version != VersionSelector::Formal;
         let formal = is_variant.then(|| self.state.get(key)).flatten();
         // A client that encrypts a config also encrypts its gray versions.
         let is_variant_encrypted =

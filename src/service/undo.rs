@@ -18,7 +18,7 @@ use engine::error::{Error, Result};
 pub enum UndoTarget {
     /// The releases with these IDs.
     Ids(BTreeSet<u64>),
-    /// The latest release with this reason.
+    /// The latest release with this change message.
     Reason(String),
 }
 
@@ -37,12 +37,12 @@ pub struct UndoResult {
 }
 
 impl Services {
-    /// Reverts a release, in one namespace or in all, using the route that the caller requested. `None` if the history
-    /// has no such release. Changes made below feature level 4 belong to no release.
+    /// Reverts a release, in one namespace or in all, with the caller's release options. `None` if the
+    /// history has no such release. Changes made below feature level 4 belong to no release.
     ///
     /// # Errors
-    /// As [`Releases::execute`](super::release::Releases::execute). If an undo needs several log entries, the first ones may
-    /// have been committed; it can be retried.
+    /// Same as [`Releases::execute`](super::release::Releases::execute). If an undo needs several log
+    /// entries, the first ones may have been committed; it can be retried.
     pub async fn undo(
         self: &Arc<Self>,
         caller: &Caller,
@@ -52,7 +52,7 @@ impl Services {
         let releases = &self.configs.releases;
         self.configs
             .log
-            .require_feature(Feature::ReleaseIds, "release IDs need")?;
+            .require_feature(Feature::ReleaseIds, "release IDs")?;
         self.configs.log.catch_up().await?;
         let (services, author) = (Arc::clone(self), caller.clone());
         let planned =
@@ -64,20 +64,21 @@ impl Services {
             return Ok(None);
         };
         let mut caller = caller.clone();
-        if caller.routing.reason.is_empty() {
-            caller.routing.reason = format!("undo: release {oldest}");
+        if caller.release_options.reason.is_empty() {
+            caller.release_options.reason = format!("undo: release {oldest}");
         }
-        if parts.len() > 1 && !caller.routing.is_dry_run {
-            // Do a dry run first, so that a permission or a rule does not stop the undo halfway.
+        if parts.len() > 1 && !caller.release_options.is_dry_run {
+            // Do a dry run first, so that a missing permission or an approval rule does not stop the undo
+            // halfway.
             let mut asking = caller.clone();
-            asking.routing.is_dry_run = true;
+            asking.release_options.is_dry_run = true;
             for part in &parts {
                 releases.execute(&asking, part.clone()).await?;
             }
         }
-        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.routing.is_dry_run);
+        (undone.entries, undone.released.is_dry_run) = (parts.len(), caller.release_options.is_dry_run);
         for part in parts {
-            undone.released.add(releases.execute(&caller, part).await?);
+            undone.released.merge(releases.execute(&caller, part).await?);
         }
         Ok(Some(undone))
     }
@@ -101,7 +102,7 @@ impl Services {
             return Ok(Default::default());
         }
         let (release, mut changes) = self.configs.plan_undo(caller, namespace, &ids)?;
-        let mut parts = match caller.routing.proposal {
+        let mut parts = match caller.release_options.proposal {
             Some(_) => Vec::from_iter((!release.is_empty()).then_some(release)),
             None => release.into_parts(),
         };

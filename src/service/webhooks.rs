@@ -6,9 +6,10 @@
 //!                    └── position, at most every 10 s ◀── answered ─────────────────────────────────┘
 //! ```
 //!
-//! Each state change has a numbered row in the audit log, so a hook only needs the number of the next row to send. This
-//! position is stored in the Raft log: a new leader continues from it, and a receiver gets each change at least once
-//! and in order. Nothing here runs on the request path. An unresponsive receiver only delays its own messages.
+//! Each state change has a numbered row in the audit log, so a webhook only needs the number of the next row
+//! to send. This position is stored in the Raft log: a new leader continues from it, and a receiver gets each
+//! change at least once and in order. Nothing here runs on the request path. An unresponsive receiver only
+//! delays its own messages.
 //!
 //! Hooks and positions are [documents](domain::kinds::document). URLs are secrets, because those of chat services
 //! contain a token: only their host is ever shown.
@@ -35,23 +36,23 @@ use tokio::sync::Notify;
 use self::alerts::AlertCheckResult;
 pub use self::attempts::DeliveryAttempt;
 use self::attempts::DeliveryAttemptLog;
-pub use self::delivery::deliver;
+pub use self::delivery::run_delivery_loop;
 pub use self::filter::{WebhookEventKind, WebhookFilter};
 pub use self::format::Format;
 use self::hook::DeliveryPosition;
-pub use self::hook::{Hook, HookChange};
+pub use self::hook::{Webhook, WebhookUpdate};
 pub use self::localization::Language;
 pub use self::monitor::AlertMonitor;
 pub(super) use self::monitor::local_alerts;
 use self::rate_limit::WebhookRateLimiter;
-use self::sender::Sender;
+use self::sender::WebhookSender;
 pub use self::sender::{EgressSettings, ReceiverResponse};
 use super::base::caller::Caller;
+use super::base::dependencies::SharedDependencies;
 use super::base::documents::{self, ATTEMPTS_MAX, Documents};
 use super::base::log::ReplicatedLog;
 use super::base::node::ThisNode;
-use super::base::outcome::table_read_error;
-use super::base::shared::SharedDependencies;
+use super::base::error_mapping::table_read_error;
 use super::peer_queries::PeerQuerier;
 use domain::kinds::StoredKind;
 use domain::kinds::document::DocumentSnapshot;
@@ -59,9 +60,9 @@ pub use domain::kinds::document::WEBHOOKS_MAX as HOOKS_MAX;
 use domain::state::{Event, Feature, Reader};
 use engine::clock;
 use engine::error::{Error, Result};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
-/// The hooks of the cluster.
+/// The webhooks of the cluster.
 #[derive(Debug)]
 pub struct Webhooks {
     log: ReplicatedLog,
@@ -69,20 +70,20 @@ pub struct Webhooks {
     documents: Documents,
     wakeups: Arc<WebhookWaker>,
     node: Arc<ThisNode>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
     egress: EgressSettings,
-    pace: WebhookRateLimiter,
+    rate_limiter: WebhookRateLimiter,
     pub(super) attempts: DeliveryAttemptLog,
     /// The current alerts; `None` before the leader's first check.
-    findings: ArcSwapOption<AlertCheckResult>,
+    alerts: ArcSwapOption<AlertCheckResult>,
 }
 
-/// Wakes the tasks of the hooks when a hook has changed.
+/// Wakes the tasks of the webhooks when a webhook has changed.
 #[derive(Debug, Default)]
 pub struct WebhookWaker(Notify);
 
 impl WebhookWaker {
-    /// Wakes the webhook tasks if a hook has changed. Called on the applier's thread.
+    /// Wakes the webhook tasks if a webhook has changed. Called on the Raft apply thread.
     pub fn on_change(&self, events: &[Event]) {
         let is_of_hooks = |event: &Event| match event {
             Event::NamingSwitched { name, .. } => StoredKind::from_switch_name(name) == StoredKind::Webhook,
@@ -94,12 +95,12 @@ impl WebhookWaker {
     }
 }
 
-/// A hook for display, without its URL and secret.
+/// A webhook for display, without its URL and secret.
 #[derive(Clone, Debug, Default, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct HookStatus {
-    /// Number of the webhook.
+    /// ID of the webhook.
     pub number: u32,
     /// Name of the webhook.
     pub name: String,
@@ -109,10 +110,10 @@ pub struct HookStatus {
     pub form: Format,
     /// Language of chat messages.
     pub language: Language,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     #[serde(flatten)]
     pub filter: WebhookFilter,
-    /// Whether the hook is enabled.
+    /// Whether the webhook is enabled.
     pub is_on: bool,
     /// Time since which deliveries have been failing, as Unix time in milliseconds.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -120,7 +121,7 @@ pub struct HookStatus {
     /// The last delivery error.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub error: String,
-    /// Whether the server has stopped retrying. An operator must resume the hook.
+    /// Whether the server has stopped retrying. An operator must resume the webhook.
     pub is_stopped: bool,
     /// Number of changes that have not been sent yet, including those that the filter excludes.
     pub behind: u64,
@@ -135,22 +136,22 @@ impl Webhooks {
             documents: Documents::new(&shared.log, &shared.state),
             wakeups,
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             egress,
-            pace: WebhookRateLimiter::default(),
+            rate_limiter: WebhookRateLimiter::default(),
             attempts: DeliveryAttemptLog::default(),
-            findings: ArcSwapOption::empty(),
+            alerts: ArcSwapOption::empty(),
         }
     }
 
-    /// All hooks, by number. One that cannot be read is shown as stopped, with the error.
+    /// All webhooks, sorted by ID. A webhook that cannot be read is shown as stopped, with the error.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn all(&self) -> Result<Vec<HookStatus>> {
         let end = self
             .state
-            .audit_rows_from_number(u64::MAX, 0)
+            .audit_rows_from_id(u64::MAX, 0)
             .map_err(table_read_error)?
             .next;
         Ok(self.statuses(end).collect())
@@ -159,17 +160,17 @@ impl Webhooks {
     fn statuses(&self, end: u64) -> impl Iterator<Item = HookStatus> {
         (1..=HOOKS_MAX).filter_map(move |number| {
             let hook = self.hook(number).transpose()?;
-            let progress = hook.clone().and_then(|_| self.progress(number));
+            let progress = hook.clone().and_then(|_| self.delivery_position(number));
             let progress = progress.unwrap_or_else(|error| DeliveryPosition {
                 next: end,
                 error: error.to_string(),
                 is_stopped: true,
                 ..DeliveryPosition::default()
             });
-            let hook = hook.unwrap_or_else(|_| Hook {
+            let hook = hook.unwrap_or_else(|_| Webhook {
                 name: number.to_string(),
                 is_on: true,
-                ..Hook::default()
+                ..Webhook::default()
             });
             Some(HookStatus {
                 number,
@@ -187,7 +188,8 @@ impl Webhooks {
         })
     }
 
-    /// Whether a hook is enabled. A hook that cannot be read counts as enabled, so that its task reports the error.
+    /// Whether a webhook is enabled. A webhook that cannot be read counts as enabled, so that its task
+    /// reports the error.
     fn is_enabled(&self, number: u32) -> bool {
         self.hook(number)
             .map_or(true, |hook| hook.is_some_and(|hook| hook.is_on))
@@ -197,8 +199,8 @@ impl Webhooks {
         (1..=HOOKS_MAX).any(|number| self.is_enabled(number))
     }
 
-    /// Waits until the condition is true. It is only re-evaluated when a hook changes, so a cluster without hooks does
-    /// no work here.
+    /// Waits until the condition is true. It is only re-evaluated when a webhook changes, so a cluster
+    /// without webhooks does no work here.
     async fn wait_until(&self, is_true: impl Fn(&Webhooks) -> bool) {
         loop {
             let changed = self.wakeups.0.notified();
@@ -209,47 +211,47 @@ impl Webhooks {
         }
     }
 
-    fn hook(&self, number: u32) -> Result<Option<Hook>> {
-        self.documents.get::<Hook>(&number)
+    fn hook(&self, number: u32) -> Result<Option<Webhook>> {
+        self.documents.get::<Webhook>(&number)
     }
 
-    fn require_hook(&self, number: u32) -> Result<Hook> {
+    fn require_hook(&self, number: u32) -> Result<Webhook> {
         self.hook(number)?.ok_or_else(|| hook_not_found(number))
     }
 
-    fn progress(&self, number: u32) -> Result<DeliveryPosition> {
+    fn delivery_position(&self, number: u32) -> Result<DeliveryPosition> {
         Ok(self
             .documents
             .get::<DeliveryPosition>(&number)?
             .unwrap_or_default())
     }
 
-    /// Adds a hook, which is notified of changes from now on. Returns its number and its secret, which is shown only
-    /// once.
+    /// Adds a webhook, which is notified of changes from now on. Returns its ID and its secret, which is
+    /// shown only once.
     ///
     /// # Errors
-    /// There are too many hooks, a value is invalid, or some nodes do not support hooks yet; otherwise as for any
-    /// write.
-    pub async fn add(&self, change: HookChange, caller: &Caller) -> Result<(u32, String)> {
-        self.log.require_feature(Feature::Webhooks, "webhooks need")?;
+    /// There are too many webhooks, a value is invalid, some nodes do not support webhooks yet, or the Raft
+    /// write fails.
+    pub async fn add(&self, change: WebhookUpdate, caller: &Caller) -> Result<(u32, String)> {
+        self.log.require_feature(Feature::Webhooks, "webhooks")?;
         if change.url.is_none() {
             return Err(Error::missing_parameter("url"));
         }
         let id: u64 = rand::rng().random();
-        let new = Hook {
+        let new = Webhook {
             id: format!("{id:016x}"),
             is_on: true,
-            ..Hook::default()
+            ..Webhook::default()
         };
         let mut hook = self.apply_change(new, &change)?;
         if hook.form == Format::Plain && hook.secret.is_empty() {
             hook.secret = sender::new_secret(rand::rng().random());
         }
         for _ in 0..ATTEMPTS_MAX {
-            // Read the position while the hook number is still free, so that if another hook takes the number first,
-            // this position skips none of its changes.
-            let end = self.next_change_number().await?;
-            let (number, position, free) = self.find_free_hook_number()?;
+            // Read the audit log position before claiming the webhook ID. If a concurrent request claims the
+            // ID first, this position then skips none of that webhook's changes.
+            let end = self.next_audit_row_id().await?;
+            let (number, position, free) = self.find_free_webhook_id()?;
             let start = DeliveryPosition::restart_from_row(end, &position);
             if self.documents.replace(caller, &position, Some(&start)).await?
                 && self.documents.replace(caller, &free, Some(&hook)).await?
@@ -260,24 +262,25 @@ impl Webhooks {
         Err(documents::contention_error())
     }
 
-    /// The lowest unused hook number, and the documents of its position and its hook.
-    fn find_free_hook_number(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
+    /// Returns the lowest unused webhook ID, with the settings documents that will store the delivery
+    /// position and the webhook.
+    fn find_free_webhook_id(&self) -> Result<(u32, DocumentSnapshot, DocumentSnapshot)> {
         let all = self.state.documents();
-        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Hook>(number).exists());
+        let free = (1..=HOOKS_MAX).find(|number| !all.get::<Webhook>(number).exists());
         let number =
             free.ok_or_else(|| Error::Invalid(format!("the maximum of {HOOKS_MAX} webhooks is reached")))?;
         Ok((
             number,
             all.get::<DeliveryPosition>(&number),
-            all.get::<Hook>(&number),
+            all.get::<Webhook>(&number),
         ))
     }
 
-    /// Validates a change and returns the changed hook.
-    fn apply_change(&self, mut hook: Hook, change: &HookChange) -> Result<Hook> {
+    /// Validates a change and returns the changed webhook.
+    fn apply_change(&self, mut hook: Webhook, change: &WebhookUpdate) -> Result<Webhook> {
         if change.language.is_some_and(|language| !language.is_default()) {
             self.log
-                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese need")?;
+                .require_feature(Feature::WebhookLanguages, "webhooks in Chinese")?;
         }
         hook.apply_change(change.clone())?;
         if change.url.is_some() {
@@ -286,24 +289,24 @@ impl Webhooks {
         Ok(hook)
     }
 
-    /// The audit log row number that the next change will have.
-    async fn next_change_number(&self) -> Result<u64> {
+    /// The audit log row ID that the next change will have.
+    async fn next_audit_row_id(&self) -> Result<u64> {
         let state = Arc::clone(&self.state);
-        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_number(u64::MAX, 0)).await;
+        let end = tokio::task::spawn_blocking(move || state.audit_rows_from_id(u64::MAX, 0)).await;
         let end = end.map_err(|error| Error::Internal(error.to_string()))?;
         Ok(end.map_err(table_read_error)?.next)
     }
 
-    /// Changes a hook.
+    /// Changes a webhook.
     ///
     /// # Errors
-    /// There is no hook with this number, or a value is invalid; otherwise as for any write.
-    pub async fn update(&self, number: u32, change: HookChange, caller: &Caller) -> Result<()> {
+    /// There is no webhook with this ID, a value is invalid, or the Raft write fails.
+    pub async fn update(&self, number: u32, change: WebhookUpdate, caller: &Caller) -> Result<()> {
         let before = self.require_hook(number)?;
         let was_on = before.is_on;
         if self.apply_change(before, &change)?.is_on && !was_on {
-            // Changes that were made while the hook was disabled are not sent.
-            let end = self.next_change_number().await?;
+            // Changes that were made while the webhook was disabled are not sent.
+            let end = self.next_audit_row_id().await?;
             let start = |seen: &DocumentSnapshot| Ok(Some(DeliveryPosition::restart_from_row(end, seen)));
             self.documents
                 .update::<DeliveryPosition>(caller, &number, start)
@@ -313,30 +316,31 @@ impl Webhooks {
             let hook = documents::parse_document(seen)?.ok_or_else(|| hook_not_found(number))?;
             self.apply_change(hook, &change).map(Some)
         };
-        self.documents.update::<Hook>(caller, &number, changed).await
+        self.documents.update::<Webhook>(caller, &number, changed).await
     }
 
-    /// Removes a hook, even one that cannot be read.
+    /// Removes a webhook, even one that cannot be read.
     ///
     /// # Errors
-    /// There is no hook with this number; otherwise as for any write.
+    /// There is no webhook with this ID, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removed = |seen: &DocumentSnapshot| {
             seen.exists()
                 .then_some(None)
                 .ok_or_else(|| hook_not_found(number))
         };
-        self.documents.update::<Hook>(caller, &number, removed).await
+        self.documents.update::<Webhook>(caller, &number, removed).await
     }
 
-    /// Resumes delivery after the server has stopped retrying. With `skips`, the pending changes are skipped, and the
-    /// next message reports how many there were. That also replaces a position that cannot be read.
+    /// Resumes webhook delivery after the server has stopped retrying. With `skips`, the pending changes are
+    /// skipped, and the next message reports how many there were. Skipping also replaces a delivery position
+    /// that cannot be read.
     ///
     /// # Errors
-    /// There is no hook with this number; otherwise as for any write.
+    /// There is no webhook with this ID, or the Raft write fails.
     pub async fn resume(&self, number: u32, skips: bool, caller: &Caller) -> Result<()> {
         self.require_hook(number)?;
-        let end = self.next_change_number().await?;
+        let end = self.next_audit_row_id().await?;
         let resumed = |seen: &DocumentSnapshot| {
             let (next, missed) = match (documents::parse_document::<DeliveryPosition>(seen), skips) {
                 (Ok(Some(before)), true) => (end, before.missed + end.saturating_sub(before.next)),
@@ -357,15 +361,15 @@ impl Webhooks {
     /// Sends a test message, and returns the response of the receiver.
     ///
     /// # Errors
-    /// There is no hook with this number. An unresponsive receiver is not an error.
+    /// There is no webhook with this ID. An unresponsive receiver is not an error.
     pub async fn send_test_message(&self, number: u32) -> Result<ReceiverResponse> {
         let hook = self.require_hook(number)?;
         let message = message::test_message(&self.node, clock::wall_ms());
-        self.pace.record_test_message(&hook, clock::now());
-        Ok(Sender::new(&hook, &self.egress).send(&message).await)
+        self.rate_limiter.record_test_message(&hook, clock::now());
+        Ok(WebhookSender::new(&hook, &self.egress).send(&message).await)
     }
 
-    pub(super) fn render_metrics(&self, page: &mut Page) {
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
         let stopped = self.statuses(0).filter(|hook| hook.is_on && hook.is_stopped);
         page.add_integer(&names::WEBHOOKS_STOPPED, &[], stopped.count() as u64);
     }

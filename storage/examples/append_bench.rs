@@ -8,7 +8,7 @@
 //! The RSS is that of the entire process after the round. To measure the memory of one mode, pass one batch size and
 //! read the first line.
 
-#![expect(clippy::print_stdout, reason = "a command line tool")]
+#![expect(clippy::print_stdout, reason = "this benchmark is a command-line tool")]
 
 use std::path::{Path, PathBuf};
 use std::sync::mpsc;
@@ -158,7 +158,7 @@ fn next_entry(last: &mut (EntryId, Checksum), payload: &Bytes) -> Entry {
         term: Term(1),
         index: Index(last.0.index.0 + 1),
     };
-    let entry = Entry::seal(id, EntryKind::Command, payload.clone(), last.1);
+    let entry = Entry::with_checksum(id, EntryKind::Command, payload.clone(), last.1);
     *last = (id, entry.checksum);
     entry
 }

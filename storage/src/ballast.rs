@@ -11,47 +11,47 @@ use std::path::PathBuf;
 
 use crate::platform;
 
-/// Size of the file on a volume with enough space.
+/// Full size of the ballast file.
 const BALLAST_BYTES: u64 = 4 << 20;
 
 /// Space that is released in addition to the size of a write, for file system metadata.
 const RELEASE_MARGIN_BYTES: u64 = 64 << 10;
 
-/// The ballast file and its state.
+/// A preallocated file that is shrunk to free space for essential writes when the disk is full.
 pub(crate) struct Ballast {
     path: PathBuf,
     bytes: u64,
     /// Set if the file system does not support preallocation. No ballast file is used in that case.
-    is_impossible: bool,
+    is_unsupported: bool,
 }
 
 impl Ballast {
-    /// Opens the file of an earlier run, if there is one.
+    /// Opens the ballast file of an earlier run, if it exists.
     pub(crate) fn open(path: PathBuf) -> Ballast {
         Ballast {
             bytes: fs::metadata(&path).map_or(0, |metadata| metadata.len()),
             path,
-            is_impossible: false,
+            is_unsupported: false,
         }
     }
 
-    /// Grows the file to its full size. Call this while the volume has enough space.
+    /// Grows the ballast file to its full size. Call this while the volume has enough space.
     pub(crate) fn fill(&mut self) {
-        if self.bytes >= BALLAST_BYTES || self.is_impossible {
+        if self.bytes >= BALLAST_BYTES || self.is_unsupported {
             return;
         }
         let allocate = |file| platform::allocate(&file, BALLAST_BYTES);
         match self.file().and_then(allocate) {
             Ok(()) => self.bytes = BALLAST_BYTES,
             Err(error) => {
-                self.is_impossible = !crate::space::is_disk_full_error(&error);
+                self.is_unsupported = !crate::space::is_disk_full_error(&error);
                 tracing::debug!(path = %self.path.display(), %error, "failed to reserve disk space");
             }
         }
     }
 
-    /// Releases space for a write of this size, if the volume has too little and the file has enough. Returns whether
-    /// there is enough free space.
+    /// Shrinks the ballast file to free space for a write of this size, if necessary and possible. Returns
+    /// whether there is enough free space.
     pub(crate) fn release_for_write(&mut self, free_bytes: u64, write_bytes: u64) -> bool {
         if free_bytes >= write_bytes + RELEASE_MARGIN_BYTES / 2 {
             return true;
@@ -85,14 +85,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ballast_shrinks_in_slices_and_refills() {
+    fn ballast_file_shrinks_stepwise_and_regrows() {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("ballast");
         let size = || path.metadata().unwrap().len();
         let mut ballast = Ballast::open(path.clone());
         assert!(!ballast.release_for_write(0, 100));
         ballast.fill();
-        assert!(!ballast.is_impossible, "preallocation failed in {path:?}");
+        assert!(!ballast.is_unsupported, "preallocation failed in {path:?}");
         assert!(ballast.release_for_write(1 << 20, 100));
         assert!(
             !ballast.release_for_write(0, BALLAST_BYTES),

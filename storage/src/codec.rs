@@ -18,13 +18,13 @@
 use bytes::{BufMut, Bytes};
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, Term};
 
-/// The only version of a record.
+/// Format version of a log record.
 pub const VERSION: u8 = 1;
 
 /// Size of a record without its payload.
 pub const HEADER_BYTES: usize = 30;
 
-/// Maximum accepted payload size. The core's limit for entries is lower (12 MiB by default); this one only detects
+/// Maximum accepted payload size. The Raft core's limit for entries is lower (12 MiB by default); this one only detects
 /// corrupt length fields.
 pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 
@@ -32,7 +32,7 @@ pub const PAYLOAD_BYTES_MAX: usize = 64 << 20;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum CodecError {
     /// The record is longer than the available bytes.
-    #[error("the record is truncated: {have} of {need} bytes")]
+    #[error("the log record is truncated: {have} of {need} bytes")]
     Short {
         /// Available bytes.
         have: usize,
@@ -46,7 +46,7 @@ pub enum CodecError {
     #[error("unknown entry type {0}")]
     Kind(u8),
     /// The length exceeds [`PAYLOAD_BYTES_MAX`].
-    #[error("the record length of {0} bytes exceeds the maximum")]
+    #[error("the log record length of {0} bytes exceeds the maximum")]
     Length(usize),
     /// The checksum does not match.
     #[error("checksum mismatch in entry {0}")]
@@ -129,7 +129,7 @@ pub fn decode_slice(bytes: &[u8]) -> Result<(Entry, usize), CodecError> {
     Ok((entry, end))
 }
 
-/// The fields before the payload.
+/// The header of a log record.
 struct RecordHeader {
     kind: EntryKind,
     length: usize,

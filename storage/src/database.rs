@@ -17,17 +17,17 @@ use fjall::CompressionType;
 
 use crate::dir::{self, Paths};
 use crate::error::StorageError;
-use crate::finding::Finding;
-use crate::internals::{self, Tree};
-use crate::journal::{self, Database};
+use crate::recovery_finding::RecoveryFinding;
+use crate::fjall_internals::{self, LsmTree};
+use crate::journal::{self, DatabaseKind};
 use crate::platform;
 pub(crate) use manifest::{CorruptionMessage, Manifest, TableFile};
 
 /// Content of the file `version`.
 const VERSION_FILE_CONTENT: &[u8] = b"FJL\x03";
 
-/// Total size of completed journals at which fjall flushes all memtables that prevent the oldest one from being deleted. A
-/// journal is completed at about 64 MiB.
+/// Total size of sealed journals at which fjall flushes all memtables that prevent the oldest one from being
+/// deleted. A journal is sealed at about 64 MiB.
 const JOURNAL_BYTES_MAX: u64 = 128 << 20;
 
 /// Name prefix of orphaned files that are moved to the data directory during startup.
@@ -38,24 +38,24 @@ pub(crate) const ORPHAN_PREFIX: &str = "leftover-";
 pub(crate) struct DatabaseScan {
     /// Manifests and keyspaces that are missing or invalid.
     pub(crate) damage: Vec<CorruptionMessage>,
-    /// The tables in all manifests.
+    /// The SST files listed in all manifests.
     pub(crate) tables: Vec<TableFile>,
     /// Keyspaces with a missing or invalid manifest.
     pub(crate) without_manifest: Vec<PathBuf>,
     /// Files of other programs that fjall would delete or fail on.
     strays: Vec<PathBuf>,
-    /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a merge leaves them
-    /// behind.
+    /// Orphaned files: tables and newer manifests that `current` does not reference. A crash during a compaction leaves
+    /// them behind.
     leftovers: Vec<PathBuf>,
-    /// Missing or invalid files whose content is constant.
-    constants: Vec<(PathBuf, &'static [u8])>,
+    /// Missing or invalid files that have fixed content and can be recreated.
+    invalid_static_files: Vec<(PathBuf, &'static [u8])>,
     /// Directories and files that fjall writes to.
-    written: Vec<PathBuf>,
+    writable_paths: Vec<PathBuf>,
 }
 
 impl DatabaseScan {
     /// Scans the directory without modifying it.
-    pub(crate) fn scan_directory(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+    pub(crate) fn scan_directory(dir: &Path, database: DatabaseKind) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::default();
         if !dir::exists(dir)? {
             survey.damage.push(format!("{} is missing", dir.display()));
@@ -71,7 +71,7 @@ impl DatabaseScan {
         }
         keyspaces.sort();
         // Keyspace 0 is internal to fjall, and stores the names of the other keyspaces.
-        let count = if database == Database::Wal { 3 } else { 2 };
+        let count = if database == DatabaseKind::Wal { 3 } else { 2 };
         if keyspaces.len() < count || keyspaces.first().is_some_and(|(number, _)| *number != 0) {
             let dir = dir.display();
             survey
@@ -88,31 +88,32 @@ impl DatabaseScan {
         Ok(survey)
     }
 
-    fn read_top_level(&mut self, dir: &Path, database: Database) -> Result<(), StorageError> {
+    fn read_top_level(&mut self, dir: &Path, database: DatabaseKind) -> Result<(), StorageError> {
         let (version, lock) = (dir.join("version"), dir.join("lock"));
         if dir::read(&version)?.as_deref() != Some(VERSION_FILE_CONTENT) {
-            self.constants.push((version, VERSION_FILE_CONTENT));
+            self.invalid_static_files.push((version, VERSION_FILE_CONTENT));
         }
         if dir::exists(&lock)? {
-            self.written.push(lock);
+            self.writable_paths.push(lock);
         } else {
-            self.constants.push((lock, b""));
+            self.invalid_static_files.push((lock, b""));
         }
         let mut has_journal = false;
         for path in dir::list(dir)? {
             let name = path.file_name().and_then(|name| name.to_str());
             if journal::journal_number(&path).is_some() {
                 has_journal = true;
-                self.written.push(path);
+                self.writable_paths.push(path);
             } else if name.is_none_or(|name| name.to_ascii_lowercase().ends_with(".jnl")) {
                 self.strays.push(path);
             }
         }
-        // Only version 0.1 wrote rows to this journal. The applied index in the tables shows whether they are needed.
-        if !has_journal && database == Database::State {
-            self.constants.push((dir.join("0.jnl"), b""));
+        // Only version 0.1 wrote rows to the fjall journal of the state database. The applied index in the tables shows
+        // whether any rows are missing.
+        if !has_journal && database == DatabaseKind::State {
+            self.invalid_static_files.push((dir.join("0.jnl"), b""));
         }
-        self.written.push(dir.to_owned());
+        self.writable_paths.push(dir.to_owned());
         Ok(())
     }
 
@@ -130,7 +131,7 @@ impl DatabaseScan {
             match manifest::parse_manifest_number(&path) {
                 Some(number) if number > manifest.number => self.leftovers.push(path),
                 Some(_) => {}
-                None if name == "tables" => self.written.push(path),
+                None if name == "tables" => self.writable_paths.push(path),
                 None if name.starts_with('v') || name == "blobs" => self.strays.push(path),
                 None => {}
             }
@@ -145,19 +146,24 @@ impl DatabaseScan {
                 self.strays.push(path);
             }
         }
-        self.written.push(keyspace.to_owned());
+        self.writable_paths.push(keyspace.to_owned());
         self.tables.extend(manifest.tables);
         Ok(())
     }
 
     /// Checks that this process has write permission for every path that fjall writes to.
     pub(crate) fn check_permissions(&self) -> Result<(), StorageError> {
-        self.written.iter().try_for_each(|path| check_writable(path))
+        self.writable_paths
+            .iter()
+            .try_for_each(|path| check_writable(path))
     }
 
-    /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the end of each table, and all of fjall's small
-    /// internal tables.
-    pub(crate) fn with_quick_checks(dir: &Path, database: Database) -> Result<DatabaseScan, StorageError> {
+    /// Like [`DatabaseScan::scan_directory`], but also runs the cheap corruption checks: the trailer of each
+    /// table, and all of fjall's small internal tables.
+    pub(crate) fn scan_with_quick_checks(
+        dir: &Path,
+        database: DatabaseKind,
+    ) -> Result<DatabaseScan, StorageError> {
         let mut survey = DatabaseScan::scan_directory(dir, database)?;
         for table in &survey.tables {
             let is_own = table
@@ -174,7 +180,7 @@ impl DatabaseScan {
         Ok(survey)
     }
 
-    /// Returns all corruption, including within the tables. Reads every table completely.
+    /// Verifies every table in full, and returns all corruption found.
     pub(crate) fn verify(&self) -> Result<Vec<CorruptionMessage>, StorageError> {
         let mut damage = self.damage.clone();
         let in_tables = verify_tables(&self.tables)?;
@@ -182,12 +188,16 @@ impl DatabaseScan {
         Ok(damage)
     }
 
-    /// Moves all files that fjall would delete or fail on out of the directory, and writes the missing constant files.
-    /// Orphaned files remain in the data directory until [`dispose_of_orphans`].
-    pub(crate) fn prepare(&self, paths: &Paths, findings: &mut Vec<Finding>) -> Result<(), StorageError> {
+    /// Moves all files that fjall would delete or fail on out of the directory, and writes any missing files that have
+    /// fixed content. Orphaned files remain in the data directory until [`dispose_of_orphans`].
+    pub(crate) fn prepare_for_open(
+        &self,
+        paths: &Paths,
+        findings: &mut Vec<RecoveryFinding>,
+    ) -> Result<(), StorageError> {
         for stray in &self.strays {
             let moved = dir::move_to_quarantine(paths, stray)?;
-            findings.extend(moved.map(|moved| Finding::Stray {
+            findings.extend(moved.map(|moved| RecoveryFinding::Stray {
                 path: stray.clone(),
                 moved,
             }));
@@ -198,10 +208,10 @@ impl DatabaseScan {
             let name = parts.join("-");
             dir::rename(path, &paths.root.join(format!("{ORPHAN_PREFIX}{name}")))?;
         }
-        for (path, content) in &self.constants {
+        for (path, content) in &self.invalid_static_files {
             dir::move_to_quarantine(paths, path)?;
             dir::write_file_atomically(path, content)?;
-            findings.push(Finding::Rewritten(path.clone()));
+            findings.push(RecoveryFinding::Rewritten(path.clone()));
         }
         Ok(())
     }
@@ -234,14 +244,14 @@ pub(crate) fn dispose_of_orphans(paths: &Paths, are_needless: bool) -> Result<()
     Ok(())
 }
 
-/// Opens or creates a database. An existing directory and its journals must have been scanned first.
+/// Opens or creates a database. An existing directory and its fjall journal files must have been scanned first.
 ///
 /// `journal_compression(None)`: recovery recompresses values to verify them, so a different version of lz4 would reject
 /// intact journals. There is at most one worker, because flushes are short and a machine may have only two cores.
-/// Without a worker, the caller must flush and merge.
+/// Without a worker, the caller must flush and compact.
 pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Result<fjall::Database> {
     let open = AssertUnwindSafe(|| {
-        internals::builder(dir, has_worker)
+        fjall_internals::builder(dir, has_worker)
             .journal_compression(CompressionType::None)
             .max_journaling_size(JOURNAL_BYTES_MAX)
             .cache_size(cache_bytes)
@@ -258,7 +268,7 @@ pub(crate) fn open(dir: &Path, cache_bytes: u64, has_worker: bool) -> fjall::Res
 /// # Errors
 /// [`StorageError::Poisoned`] if the write failed after its manifest became the current one. The disk and this process
 /// then disagree about the tables, and a restart is required.
-pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), StorageError> {
+pub(crate) fn remove_unfinished_tables(tree: &LsmTree, first: u64) -> Result<(), StorageError> {
     let manifest = manifest_in_use(tree)?;
     for path in dir::list(&tree.keyspace.path().join("tables"))? {
         let is_new = dir::file_number(&path).is_some_and(|number| number >= first);
@@ -269,8 +279,9 @@ pub(crate) fn remove_unfinished_tables(tree: &Tree, first: u64) -> Result<(), St
     Ok(())
 }
 
-/// The manifest on the disk, if it is the one that this process uses. See [`remove_unfinished_tables`].
-pub(crate) fn manifest_in_use(tree: &Tree) -> Result<Manifest, StorageError> {
+/// Reads the manifest from disk, and fails if it differs from the one that this process uses. See
+/// [`remove_unfinished_tables`].
+pub(crate) fn manifest_in_use(tree: &LsmTree) -> Result<Manifest, StorageError> {
     let manifest = Manifest::read(tree.keyspace.path())?.ok();
     let in_use = manifest.filter(|manifest| manifest.number == tree.manifest_number());
     in_use.ok_or(StorageError::Poisoned)

@@ -13,7 +13,7 @@ use raft::{Incarnation, NodeId};
 use crate::ClusterId;
 use crate::error::{OpenError, StorageError};
 use crate::fault::{FailPoint, Faults};
-use crate::journal::Database;
+use crate::journal::DatabaseKind;
 use crate::platform;
 use crate::space::is_disk_full_error;
 
@@ -33,10 +33,10 @@ pub struct Paths {
 
 impl Paths {
     /// The directory of a database.
-    pub(crate) fn database_dir(&self, database: Database) -> PathBuf {
+    pub(crate) fn database_dir(&self, database: DatabaseKind) -> PathBuf {
         match database {
-            Database::Wal => self.wal(),
-            Database::State => self.state(),
+            DatabaseKind::Wal => self.wal(),
+            DatabaseKind::State => self.state_dir(),
         }
     }
 
@@ -50,17 +50,17 @@ impl Paths {
         self.root.join("ballast")
     }
 
-    /// The log, a separate fjall database.
+    /// Directory of the write-ahead log, a fjall database.
     pub fn wal(&self) -> PathBuf {
         self.root.join("wal")
     }
 
-    /// The state tables: another fjall database.
-    pub fn state(&self) -> PathBuf {
+    /// Directory of the state tables, a fjall database.
+    pub fn state_dir(&self) -> PathBuf {
         self.root.join("state")
     }
 
-    /// Snapshot files.
+    /// Directory of the snapshot files.
     pub fn snapshots(&self) -> PathBuf {
         self.root.join("snapshots")
     }
@@ -70,7 +70,7 @@ impl Paths {
         self.root.join("restoring")
     }
 
-    /// The file `mark_file`, which records the node's identity, vote and last fsynced log position.
+    /// The log checkpoint file, which records the node's identity, vote and last fsynced log position.
     pub fn mark_file(&self) -> PathBuf {
         self.root.join("mark")
     }
@@ -81,12 +81,12 @@ impl Paths {
     }
 
     /// The FORMAT file, which is written last when a data directory is initialized.
-    pub fn format(&self) -> PathBuf {
+    pub fn format_file(&self) -> PathBuf {
         self.root.join("FORMAT")
     }
 
     /// Lock file, locked as long as the process runs.
-    pub fn lock(&self) -> PathBuf {
+    pub fn lock_file(&self) -> PathBuf {
         self.root.join("LOCK")
     }
 
@@ -107,8 +107,8 @@ pub(crate) struct DataDirLock {
 
 impl DataDirLock {
     /// Acquires the lock and writes this process's ID into the file, for the error messages of other processes.
-    pub(crate) fn take(paths: &Paths) -> Result<DataDirLock, OpenError> {
-        let path = paths.lock();
+    pub(crate) fn acquire(paths: &Paths) -> Result<DataDirLock, OpenError> {
+        let path = paths.lock_file();
         let error = |source| OpenError::io("cannot lock", &path, source);
         let file = OpenOptions::new()
             .read(true)
@@ -136,7 +136,8 @@ impl DataDirLock {
             }
             Err(fs::TryLockError::Error(source)) => return Err(error(source)),
         }
-        // The process ID is only used for the message above, and a full disk must not prevent startup.
+        // The process ID is only used for the "directory in use" error, and a full disk must not prevent
+        // startup.
         if let Err(source) = write_pid(&mut file)
             && !is_disk_full_error(&source)
         {
@@ -147,7 +148,7 @@ impl DataDirLock {
 
     /// Acquires the lock for read-only access. A volume that is mounted read-only needs no lock.
     pub(crate) fn acquire_read_only(paths: &Paths) -> Result<DataDirLock, OpenError> {
-        match DataDirLock::take(paths) {
+        match DataDirLock::acquire(paths) {
             Err(OpenError::Io { source, .. }) if source.kind() == io::ErrorKind::ReadOnlyFilesystem => {
                 Ok(DataDirLock::from_locked_file(None, paths))
             }
@@ -158,8 +159,8 @@ impl DataDirLock {
     fn from_locked_file(file: Option<File>, paths: &Paths) -> DataDirLock {
         DataDirLock {
             file,
-            path: paths.lock(),
-            format: paths.format(),
+            path: paths.lock_file(),
+            format: paths.format_file(),
         }
     }
 
@@ -216,7 +217,7 @@ const KNOWN_FILE_NAMES: [&str; 12] = [
 /// is recognised by its Raft store, which has the files `index`, `log_N` and `snapshot_N` directly in the data
 /// directory. Hidden files and the `lost+found` of a volume are ignored.
 pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
-    if exists(&paths.format())? || exists(&paths.mark_file())? {
+    if exists(&paths.format_file())? || exists(&paths.mark_file())? {
         return Ok(());
     }
     let listing = fs::read_dir(&paths.root);
@@ -231,7 +232,7 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
         };
         let file = entry.file_type().is_ok_and(|kind| kind.is_file());
         if file && (name == "index" || numbered("log_") || numbered("snapshot_")) {
-            return Err(OpenError::ForeignFolder {
+            return Err(OpenError::ForeignDirectory {
                 folder: paths.root.clone(),
                 file: name,
             });
@@ -253,20 +254,20 @@ pub(crate) fn reject_foreign_files(paths: &Paths) -> Result<(), OpenError> {
 }
 
 /// Contents of the FORMAT file. It repeats the node's identity, so that the owner of a directory is known even if the
-/// primary record, the file `mark_file`, is unreadable.
+/// primary record, the log checkpoint file, is unreadable.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Format {
+pub struct FormatFile {
     /// Format version of the data directory.
     pub version: u32,
     /// ID of the cluster.
     pub cluster_id: ClusterId,
     /// ID of the node.
     pub node_id: NodeId,
-    /// The incarnation of the node.
+    /// The incarnation (data directory ID) of the node.
     pub incarnation: Incarnation,
 }
 
-impl Format {
+impl FormatFile {
     /// Serializes the file: one `name value` pair per line, so that any release can find the format version, followed
     /// by a crc32 of these lines.
     fn to_text(self) -> String {
@@ -279,7 +280,7 @@ impl Format {
     }
 
     /// Parses the file content. The version is checked before anything else is interpreted.
-    pub fn parse(text: &str, path: &Path, dir: &Path) -> Result<Format, OpenError> {
+    pub fn parse(text: &str, path: &Path, dir: &Path) -> Result<FormatFile, OpenError> {
         let damaged = |reason| OpenError::FormatDamaged {
             path: path.to_owned(),
             reason,
@@ -287,11 +288,11 @@ impl Format {
         let mut lines = text.lines();
         let mut field = |name: &str| lines.next()?.strip_prefix(name)?.strip_prefix(' ');
         let version = field("rnacos-format").and_then(|value| value.parse::<u32>().ok());
-        let version = version.ok_or_else(|| damaged("the version line is missing"))?;
+        let version = version.ok_or_else(|| damaged("the format version line is missing"))?;
         // If the checksum matches with the known version, the version digit was corrupted on disk.
         let rest = text.split_once('\n').map_or("", |(_, rest)| rest);
         let as_known = format!("rnacos-format {FORMAT_VERSION}\n{rest}");
-        if version > FORMAT_VERSION && Format::parse(&as_known, path, dir).is_err() {
+        if version > FORMAT_VERSION && FormatFile::parse(&as_known, path, dir).is_err() {
             return Err(OpenError::NewerFormat {
                 folder: dir.to_owned(),
                 found: version,
@@ -302,9 +303,11 @@ impl Format {
         let node_id = field("node").and_then(|value| value.parse().ok());
         let incarnation = field("incarnation").and_then(|value| value.parse().ok());
         let (Some(cluster_id), Some(node_id), Some(incarnation)) = (cluster_id, node_id, incarnation) else {
-            return Err(damaged("a line is missing"));
+            return Err(damaged(
+                "the `cluster`, `node` or `incarnation` line is missing or invalid",
+            ));
         };
-        let format = Format {
+        let format = FormatFile {
             version,
             cluster_id,
             node_id: NodeId(node_id),
@@ -316,13 +319,13 @@ impl Format {
         Ok(format)
     }
 
-    /// Reads the file; `None` if it does not exist.
-    pub(crate) fn load(paths: &Paths) -> Result<Option<Format>, OpenError> {
-        let path = paths.format();
+    /// Reads the FORMAT file; `None` if it does not exist.
+    pub(crate) fn load(paths: &Paths) -> Result<Option<FormatFile>, OpenError> {
+        let path = paths.format_file();
         match fs::read(&path) {
             Ok(bytes) => {
                 let text = String::from_utf8_lossy(&bytes);
-                Format::parse(&text, &path, &paths.root).map(Some)
+                FormatFile::parse(&text, &path, &paths.root).map(Some)
             }
             Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
             Err(error) => Err(OpenError::io("cannot read", path, error)),
@@ -330,7 +333,7 @@ impl Format {
     }
 
     pub(crate) fn store(self, paths: &Paths, faults: &Faults) -> Result<(), StorageError> {
-        replace_file(&paths.format(), self.to_text().as_bytes(), faults)
+        replace_file(&paths.format_file(), self.to_text().as_bytes(), faults)
     }
 }
 

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Term};
 
-use crate::cause::{self, DatabaseError};
 use crate::codec::CodecError;
+use crate::error_hints::{self, DatabaseError};
 use crate::space::{InsufficientSpace, is_disk_full_error};
 
 /// A failed write, sync or read of an open store. Unless the volume is full, failed writes and syncs are fatal: the
@@ -22,7 +22,7 @@ pub enum StorageError {
     Wal {
         /// Path of the log directory, `wal/`.
         folder: PathBuf,
-        /// Cause.
+        /// The underlying database error.
         #[source]
         source: DatabaseError,
     },
@@ -34,25 +34,25 @@ pub enum StorageError {
     State {
         /// Path of the state directory, `state/`.
         folder: PathBuf,
-        /// Cause.
+        /// The underlying database error.
         #[source]
         source: DatabaseError,
     },
     /// A file could not be read, written, synced or renamed.
-    #[error("{what} {path}: {source}; {}, then restart", cause::os_error_remedy(.source))]
+    #[error("{what} {path}: {source}; {}, then restart", error_hints::os_error_remedy(.source))]
     File {
         /// The operation that failed.
         what: &'static str,
-        /// The file.
+        /// Path of the file.
         path: PathBuf,
-        /// Cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
     /// A snapshot file does not match its name or checksums.
     #[error("snapshot {path} is corrupt ({reason}) and will not be used")]
     SnapshotDamaged {
-        /// The file.
+        /// Path of the snapshot file.
         path: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
@@ -67,13 +67,13 @@ pub enum StorageError {
     },
     /// A large write was not started because there is not enough free space. No I/O has failed.
     #[error("not enough free space on the volume: {0}")]
-    NoRoom(#[from] InsufficientSpace),
+    InsufficientSpace(#[from] InsufficientSpace),
     /// The data directory is no longer at the path at which it was opened.
     #[error(
         "the data directory {folder} was deleted, moved or replaced while this node was running: later writes are \
          lost; move the directory back, or start this node on an empty one and let it rejoin its cluster"
     )]
-    FolderGone {
+    DirectoryMissing {
         /// The path at which the data directory was opened.
         folder: PathBuf,
     },
@@ -102,13 +102,13 @@ pub enum OpenError {
         pid: String,
     },
     /// The data directory cannot be created, read or written.
-    #[error("{what} {path}: {source}; {}", cause::os_error_remedy(.source))]
+    #[error("{what} {path}: {source}; {}", error_hints::os_error_remedy(.source))]
     Io {
         /// The operation that failed.
         what: &'static str,
-        /// The file or directory.
+        /// Path of the file or directory.
         path: PathBuf,
-        /// Cause.
+        /// The underlying I/O error.
         #[source]
         source: io::Error,
     },
@@ -117,7 +117,7 @@ pub enum OpenError {
         "{folder} contains r-nacos data ({file}) and was not modified; set RNACOS_DATA_DIR to an empty directory, \
          start the server, and run `rnacos import r-nacos {folder}` (docs/guides/migrate-from-r-nacos.md)"
     )]
-    ForeignFolder {
+    ForeignDirectory {
         /// The data directory.
         folder: PathBuf,
         /// The file that identified the data as r-nacos data.
@@ -151,7 +151,7 @@ pub enum OpenError {
     /// The FORMAT file cannot be read.
     #[error("{path} is corrupt ({reason}); nothing was changed; run `rnacos recover inspect`")]
     FormatDamaged {
-        /// The file.
+        /// Path of the FORMAT file.
         path: PathBuf,
         /// Description of the corruption.
         reason: &'static str,
@@ -183,20 +183,20 @@ pub enum OpenError {
         "{folder} already contains node data and was not modified: restore into an empty directory (--data-dir), or \
          move this one away first"
     )]
-    HoldsData {
+    HasData {
         /// The data directory.
         folder: PathBuf,
     },
     /// The backup file does not exist.
     #[error("the backup file {path} does not exist; check the path")]
     NoBackup {
-        /// The path.
+        /// Path of the missing backup file.
         path: PathBuf,
     },
     /// The directory contains no node data.
     #[error("the data directory {folder} is empty; check RNACOS_DATA_DIR, and that its volume is mounted")]
     Empty {
-        /// The directory.
+        /// The data directory.
         folder: PathBuf,
     },
     /// No file contains the cluster membership.
@@ -204,33 +204,34 @@ pub enum OpenError {
         "no cluster member was found in the log, the file `members` or the state in {folder}; restore a backup"
     )]
     NoMembership {
-        /// The directory.
+        /// The data directory.
         folder: PathBuf,
     },
-    /// The log of another member cannot be appended to that of this node.
+    /// The log of another member cannot be appended to this node's log.
     #[error("the log {path} is unusable: {reason}; nothing was changed")]
     UnusableLog {
-        /// The other log.
+        /// Path of the other member's log.
         path: PathBuf,
-        /// The reason.
+        /// Why the log cannot be appended.
         reason: String,
     },
     /// A backup file cannot be read.
     #[error("{path} is not a valid backup: {reason}")]
     Backup {
-        /// The file.
+        /// Path of the backup file.
         path: PathBuf,
         /// Why the file cannot be read.
         reason: String,
     },
     /// The operation is not possible in the current initialization stage of the data directory.
-    #[error("the data directory {folder} is in stage `{found}`, but this step requires stage `{needed}`")]
+    #[error("the data directory {folder} is in initialization stage `{found}`, but this operation requires stage \
+        `{needed}`")]
     WrongStage {
         /// The data directory.
         folder: PathBuf,
         /// The current initialization stage of the data directory.
         found: &'static str,
-        /// The required stage.
+        /// The initialization stage that the operation requires.
         needed: &'static str,
     },
     /// The directory contains data, but neither of the files that identify the node (`FORMAT` and `mark`).
@@ -245,8 +246,8 @@ pub enum OpenError {
         /// Description of the data that was found.
         what: String,
     },
-    /// The FORMAT file exists, but the file `mark` with the last fsynced log position is unreadable, and no other voter
-    /// could confirm that the log is complete.
+    /// The FORMAT file exists, but the log checkpoint file with the last fsynced log position is unreadable, and no
+    /// other voter could confirm that the log is complete.
     #[error(
         "the log checkpoint file (`mark`) in {folder} is missing or corrupt, so the last log entries may have been \
          lost; nothing was changed; this node is the only voter: run `rnacos recover accept-loss` to continue with \
@@ -256,20 +257,20 @@ pub enum OpenError {
         /// The data directory.
         folder: PathBuf,
     },
-    /// The two copies of the vote, in the log and in the file `mark`, differ for the same term.
+    /// The two copies of the vote, in the log and in the log checkpoint file, differ for the same term.
     #[error(
         "{folder} contains two different votes for term {term} (for nodes {log} and {mark}): this node can no longer \
          be trusted as a member; remove it from its cluster, move the data directory away, and start the node with \
          RNACOS_RAFT_JOIN_ADDR; if it is a single node, run `rnacos recover accept-loss`"
     )]
-    TwoVotes {
+    ConflictingVotes {
         /// The data directory.
         folder: PathBuf,
-        /// The term.
+        /// The term with the conflicting votes.
         term: Term,
         /// The vote in the log.
         log: NodeId,
-        /// The vote in the file `mark`.
+        /// The vote in the log checkpoint file.
         mark: NodeId,
     },
     /// The only voter of a cluster has lost data, and no other node can restore it.
@@ -278,7 +279,7 @@ pub enum OpenError {
          this state; if you have the latest files, restore them; otherwise run `rnacos recover inspect` to see what \
          is missing and `rnacos recover accept-loss` to continue without it, or restore a backup of {folder}"
     )]
-    LoneSuspect {
+    SingleNodeSuspect {
         /// The data directory.
         folder: PathBuf,
         /// The evidence of data loss.
@@ -292,7 +293,7 @@ pub enum OpenError {
          copy of these files, restore it; otherwise run `rnacos recover inspect` to see what would be lost, then \
          restore a backup or run `rnacos recover accept-loss`"
     )]
-    LoneDamaged {
+    SingleNodeCorrupt {
         /// Description of the corruption.
         reason: String,
     },
@@ -302,12 +303,12 @@ pub enum OpenError {
          not changed: replace the corrupt file with an intact copy, or restore a backup"
     )]
     NoSalvage {
-        /// Number of the table.
+        /// ID of the table.
         table: u8,
     },
     /// The quarantine directory `aside/` contains nothing to restore under this name.
     #[error("{folder} contains no {what}; run `rnacos recover inspect` to list its contents")]
-    NotAside {
+    NotQuarantined {
         /// Path of the quarantine directory, `aside/`.
         folder: PathBuf,
         /// The name that was not found.
@@ -315,7 +316,7 @@ pub enum OpenError {
     },
     /// The quarantined data to be restored is corrupt.
     #[error("the quarantined data is corrupt ({reason}); nothing was changed: {hint}")]
-    AsideDamaged {
+    QuarantineCorrupt {
         /// Description of the corruption.
         reason: String,
         /// Hint on whether the data can still be used.
@@ -331,7 +332,7 @@ pub enum OpenError {
 pub enum ReadError {
     /// The entry was compacted or does not exist yet.
     #[error("entry {asked} is not in the log (it starts at {first})")]
-    Gone {
+    Compacted {
         /// First index of the requested range.
         asked: Index,
         /// First index of the log.

@@ -12,19 +12,19 @@ use std::io;
 pub enum FailPoint {
     /// The log writer is about to write and sync a batch.
     WalCommit,
-    /// The batch is synced, but not reported yet.
+    /// The log batch is synced, but its completion is not reported yet.
     WalCommitted,
-    /// The file `mark` (vote and fsync position) is about to be written.
+    /// The log checkpoint file (vote and fsync position) is about to be written.
     MarkWrite,
-    /// The file `mark` (vote and fsync position) is written, but not synced.
+    /// The log checkpoint file (vote and fsync position) is written, but not synced.
     MarkSync,
-    /// The file `mark` (vote and fsync position) is synced.
+    /// The log checkpoint file (vote and fsync position) is synced.
     MarkSynced,
     /// Buffered state rows are about to be written to a table file.
     StateCommit,
     /// The rows of a sorted run are in table files that are not part of the state yet.
     StateWritten,
-    /// The rows and their applied position are in a synced table file.
+    /// The rows and their applied index are in a synced table file.
     StateStored,
     /// The state tables are about to be synced.
     StateSync,
@@ -42,17 +42,17 @@ pub enum FailPoint {
     InstallBegun,
     /// A snapshot installation has replaced some of the rows.
     InstallPart,
-    /// All rows are replaced, and the applied position is updated.
+    /// All rows are replaced, and the applied log position is updated.
     InstallDone,
     /// A small file (FORMAT, memberships) is about to be renamed to its final name.
     FileRename,
-    /// The small file has its final name, but the directory is not synced yet.
+    /// A small file (FORMAT, memberships) has its final name, but the directory is not synced yet.
     FileRenamed,
-    /// A journal is about to be truncated by the scanner.
+    /// A fjall journal is about to be truncated during crash recovery.
     JournalCut,
-    /// The newest journal is about to be rewritten during startup.
+    /// The newest fjall journal file is about to be rewritten during startup.
     JournalWrittenAgain,
-    /// Initialization of a data directory: the file `mark`, which identifies the node, exists.
+    /// Initialization of a data directory: the log checkpoint file, which identifies the node, exists.
     FormationMark,
     /// Initialization of a data directory: `wal/` exists.
     FormationWal,
@@ -71,7 +71,7 @@ pub struct Faults {
 }
 
 impl Faults {
-    /// Calls `hook` at every point. If it returns an error, the I/O at this point fails with it.
+    /// Calls `hook` at every failpoint. If it returns an error, the I/O at this point fails with it.
     #[cfg(any(debug_assertions, feature = "fault"))]
     pub fn new(hook: impl Fn(FailPoint) -> io::Result<()> + Send + Sync + 'static) -> Faults {
         Faults {
@@ -97,7 +97,7 @@ impl Faults {
         self.hook.as_ref().map_or(Ok(()), |hook| hook(point))
     }
 
-    /// Never fails.
+    /// Always succeeds, because fault injection is disabled in this build.
     #[cfg(not(any(debug_assertions, feature = "fault")))]
     #[inline]
     pub(crate) fn check_failpoint(&self, _point: FailPoint) -> io::Result<()> {

@@ -17,14 +17,14 @@ const FRAME_HEADER_BYTES: u64 = 8;
 /// Maximum size of a frame in bytes. A larger length field is treated as corruption.
 const FRAME_BYTES_MAX: usize = 64 << 20;
 
-/// A file open for appending.
+/// A file of checksummed frames, open for appending.
 #[derive(Debug)]
 pub struct FrameFile {
     path: PathBuf,
     file: File,
     bytes: u64,
     /// Temporary path, until the file replaces the previous one.
-    draft: Option<PathBuf>,
+    temp_path: Option<PathBuf>,
 }
 
 impl FrameFile {
@@ -58,7 +58,7 @@ impl FrameFile {
             path: path.to_owned(),
             file,
             bytes,
-            draft: None,
+            temp_path: None,
         }))
     }
 
@@ -77,7 +77,7 @@ impl FrameFile {
             path: path.to_owned(),
             file,
             bytes: MAGIC.len() as u64,
-            draft: Some(draft),
+            temp_path: Some(draft),
         })
     }
 
@@ -90,7 +90,7 @@ impl FrameFile {
         for frame in frames {
             let length = u32::try_from(frame.len()).ok();
             let length = length.filter(|_| (1..=FRAME_BYTES_MAX).contains(&frame.len()));
-            let impossible = || io::Error::new(io::ErrorKind::InvalidInput, "the frame is empty or too long");
+            let impossible = || io::Error::new(io::ErrorKind::InvalidInput, "the record to append to the file is empty or too long");
             let length = length.ok_or_else(impossible)?;
             out.extend(length.to_le_bytes());
             out.extend(crc32fast::hash(frame).to_le_bytes());
@@ -106,7 +106,7 @@ impl FrameFile {
     /// # Errors
     /// An I/O error. The previous file may still be in place.
     pub fn replace_original(&mut self) -> io::Result<()> {
-        if let Some(draft) = self.draft.take() {
+        if let Some(draft) = self.temp_path.take() {
             self.file.sync_all()?;
             fs::rename(draft, &self.path)?;
         }
@@ -119,7 +119,7 @@ impl FrameFile {
     }
 }
 
-/// The next complete frame among the remaining `left` bytes.
+/// Reads the next frame, if it is intact and fits in the `left` remaining bytes.
 fn next_frame(reader: &mut impl Read, left: u64) -> io::Result<Option<Bytes>> {
     if left < FRAME_HEADER_BYTES {
         return Ok(None);

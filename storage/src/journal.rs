@@ -1,4 +1,4 @@
-//! The scanner, which checks the journals of fjall 3.1 before fjall reads them.
+//! The journal scanner: validates the journals of fjall 3.1 before fjall reads them.
 //!
 //! fjall's own recovery truncates journals in place, often without an error. After a zeroed sector in the middle, it
 //! silently drops all later batches. It does not detect a flipped bit in a sequence number. And it rejects a torn last
@@ -41,7 +41,7 @@ const TAG_END: u8 = 3;
 const TAG_CLEAR: u8 = 4;
 const TRAILER: &[u8; 4] = b"FJL\x03";
 
-/// Size of a start marker.
+/// Size of the marker that starts a fjall journal batch.
 const START_MARKER_BYTES: usize = 13;
 
 /// Upper limit for sequence numbers. fjall reserves the highest bit, and with a million batches per second this lasts
@@ -52,17 +52,17 @@ const SEQUENCE_MAX: u64 = 1 << 62;
 /// but never this many.
 const SEQUENCE_GAP_MAX: u64 = 1 << 32;
 
-/// Maximum cost of the search for a later batch, as a multiple of the searched bytes. Only input crafted to look like
-/// nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
+/// Maximum cost of the search for an intact batch after a corrupt one, as a multiple of the searched bytes. Only input
+/// crafted to look like nested batches reaches this limit. It is then treated as corruption, which is the safe choice.
 const SEARCH_WORK_MAX: usize = 16;
 
 /// Size of the chunks in which files are read.
 const READ_CHUNK_BYTES: usize = 1 << 20;
 
-/// Result of scanning a journal.
+/// Result of scanning a fjall journal file.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Scan {
-    /// Number of consecutive intact batches at the start of the journal.
+pub struct JournalScan {
+    /// Number of consecutive intact batches at the start of the fjall journal file.
     pub batches: u64,
     /// Offset of the end of the intact batches, in bytes.
     pub valid_bytes: u64,
@@ -72,7 +72,7 @@ pub struct Scan {
     pub bad: Option<InvalidBatch>,
 }
 
-/// The first invalid batch of a journal.
+/// The first invalid batch of a fjall journal file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct InvalidBatch {
     /// Why the batch is invalid.
@@ -83,16 +83,16 @@ pub struct InvalidBatch {
     /// Whether the batch is intact but out of order: its sequence number, or that of an earlier batch, is corrupt. A
     /// torn write cannot cause this, because the end of the start marker is adjacent to the items.
     pub is_out_of_order: bool,
-    /// End of the non-zero bytes.
+    /// Offset after the last non-zero byte of the fjall journal file.
     pub ends_at: u64,
 }
 
 /// One operation of a batch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Item<'a> {
-    /// fjall's number for the keyspace.
+pub struct BatchItem<'a> {
+    /// fjall's ID of the keyspace.
     pub keyspace: u64,
-    /// The key.
+    /// Key that the operation writes or removes.
     pub key: &'a [u8],
     /// The value; empty if the key is removed.
     pub value: &'a [u8],
@@ -100,22 +100,26 @@ pub struct Item<'a> {
     pub removed: bool,
 }
 
-/// Scans a journal. Memory use does not depend on the size of the input.
-pub fn scan(bytes: &[u8]) -> Scan {
+/// Scans a fjall journal file. Memory use does not depend on the size of the input.
+pub fn scan(bytes: &[u8]) -> JournalScan {
     scan_items(bytes, &mut |_| {})
 }
 
 /// Like [`scan`], but calls `on_item` with the operations of every intact batch before the first invalid one.
-pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
-    continue_scan(Scan::default(), bytes, on_item)
+pub fn scan_items<'a>(bytes: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) -> JournalScan {
+    continue_scan(JournalScan::default(), bytes, on_item)
 }
 
 /// Continues a scan with the bytes that follow its intact batches.
-fn continue_scan<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) -> Scan {
+fn continue_scan<'a>(
+    mut scan: JournalScan,
+    bytes: &'a [u8],
+    on_item: &mut dyn FnMut(BatchItem<'a>),
+) -> JournalScan {
     let (start, mut position) = (scan.valid_bytes, 0);
     loop {
         let rest = bytes.get(position..).unwrap_or_default();
-        let content = content_length(rest);
+        let content = len_without_trailing_zeros(rest);
         if content == 0 {
             return scan;
         }
@@ -143,14 +147,14 @@ fn continue_scan<'a>(mut scan: Scan, bytes: &'a [u8], on_item: &mut dyn FnMut(It
     }
 }
 
-/// Scans a journal file. Keeps only one batch in memory at a time, or the rest of the file after the first invalid
-/// batch.
-fn scan_file(path: &Path) -> Result<Scan, StorageError> {
+/// Scans a fjall journal file. Keeps only one batch in memory at a time, or the rest of the file after the first
+/// invalid batch.
+fn scan_file(path: &Path) -> Result<JournalScan, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
-    let (mut scan, mut rest) = (Scan::default(), Vec::new());
+    let (mut scan, mut rest) = (JournalScan::default(), Vec::new());
     let mut take = |bytes: &[u8], position: u64| {
-        append_content(&mut rest, bytes, position - scan.valid_bytes);
+        append_without_trailing_zeros(&mut rest, bytes, position - scan.valid_bytes);
         let mut used = 0;
         while let Ok(batch) = parse_batch(rest.get(used..).unwrap_or_default(), scan.last_sequence()) {
             used += batch.length;
@@ -163,7 +167,7 @@ fn scan_file(path: &Path) -> Result<Scan, StorageError> {
     Ok(continue_scan(scan, &rest, &mut |_| {}))
 }
 
-impl Scan {
+impl JournalScan {
     fn last_sequence(&self) -> Option<u64> {
         self.sequences.map(|(_, last)| last)
     }
@@ -177,7 +181,7 @@ impl Scan {
 }
 
 /// Appends a file chunk at `position` of `content`, without its trailing zeros.
-fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
+fn append_without_trailing_zeros(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
     if let Some(last) = bytes.iter().rposition(|byte| *byte != 0) {
         // The cast is lossless: the position is within the file, whose contents fit into memory.
         content.resize(position as usize, 0);
@@ -185,11 +189,11 @@ fn append_content(content: &mut Vec<u8>, bytes: &[u8], position: u64) {
     }
 }
 
-/// Length up to the last non-zero byte. Journals are created with their full size and filled with zeros.
-fn content_length(bytes: &[u8]) -> usize {
+/// Length up to the last non-zero byte. fjall journal files are created with their full size and filled with zeros.
+fn len_without_trailing_zeros(bytes: &[u8]) -> usize {
     if bytes.first().is_some_and(|first| *first != 0) {
-        // Fast path: in the middle of a journal, a batch usually starts here, so there is no need to search for the
-        // end.
+        // Fast path: in the middle of a fjall journal file, a batch usually starts here, so there is no need to search
+        // for the end.
         if parse_start(bytes).is_some() {
             return bytes.len();
         }
@@ -214,9 +218,9 @@ fn parse_start(bytes: &[u8]) -> Option<(u32, u64)> {
 
 /// Parses the batch at the start of `bytes`. Its sequence number must be higher than `after`.
 fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static str> {
-    let (count, sequence) = parse_start(bytes).ok_or("corrupt batch start marker")?;
+    let (count, sequence) = parse_start(bytes).ok_or("corrupt WAL batch start marker")?;
     if !is_next_sequence(sequence, after) {
-        return Err("batch sequence number out of order");
+        return Err("WAL batch sequence number out of order");
     }
     if count == 0 {
         return Err("empty batch");
@@ -231,7 +235,7 @@ fn parse_batch(bytes: &[u8], after: Option<u64>) -> Result<ParsedBatch, &'static
         return Err("truncated batch");
     }
     if fields.u8() != TAG_END {
-        return Err("missing batch end marker");
+        return Err("missing WAL batch end marker");
     }
     let checksum = fields.u64();
     if fields.bytes(TRAILER.len()) != Some(TRAILER) {
@@ -252,7 +256,7 @@ fn is_next_sequence(sequence: u64, after: Option<u64>) -> bool {
     sequence < SEQUENCE_MAX && after.is_none_or(leap)
 }
 
-fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'static str> {
+fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<BatchItem<'a>>, &'static str> {
     if fields.0.len() < 9 {
         return Err("truncated batch");
     }
@@ -267,7 +271,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'sta
     if fields.0.len() < 20 {
         return Err("truncated batch");
     }
-    // 0 is a value, 1 a tombstone, 2 a weak tombstone. A journal contains no other types.
+    // 0 is a value, 1 a tombstone, 2 a weak tombstone. A fjall journal file contains no other types.
     let value_type = fields.u8();
     let compression = fields.u8();
     let keyspace = fields.u64();
@@ -279,7 +283,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'sta
     }
     let key = fields.bytes(key_length).ok_or("truncated batch")?;
     let value = fields.bytes(stored_length as usize).ok_or("truncated batch")?;
-    Ok(Some(Item {
+    Ok(Some(BatchItem {
         keyspace,
         key,
         value,
@@ -287,7 +291,7 @@ fn next_item<'a>(fields: &mut FieldReader<'a>) -> Result<Option<Item<'a>>, &'sta
     }))
 }
 
-fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(Item<'a>)) {
+fn walk_items<'a>(items: &'a [u8], on_item: &mut dyn FnMut(BatchItem<'a>)) {
     let mut fields = FieldReader(items);
     while !fields.0.is_empty() {
         match next_item(&mut fields) {
@@ -319,7 +323,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
             position += 1;
             continue;
         }
-        let cost = plausible_length(rest);
+        let cost = batch_parse_cost(rest);
         let Some(left) = work_left.checked_sub(cost) else {
             return found.max(1);
         };
@@ -336,7 +340,7 @@ fn count_intact_batches(bytes: &[u8]) -> u64 {
 }
 
 /// Number of bytes that [`parse_batch`] will read.
-fn plausible_length(bytes: &[u8]) -> usize {
+fn batch_parse_cost(bytes: &[u8]) -> usize {
     let Some((count, _)) = parse_start(bytes) else {
         return 0;
     };
@@ -353,14 +357,14 @@ fn plausible_length(bytes: &[u8]) -> usize {
     64 * items + total - fields.0.len()
 }
 
-/// Reads a journal file into memory, up to its last non-zero byte. Journals are created as sparse files of 64 MiB;
-/// holes are skipped if the file system reports them.
+/// Reads a fjall journal file into memory, up to its last non-zero byte. Journals are created as sparse files of 64
+/// MiB; holes are skipped if the file system reports them.
 pub(crate) fn read_content(path: &Path) -> Result<Vec<u8>, StorageError> {
     let error = |source| StorageError::file("cannot read", path, source);
     let file = File::open(path).map_err(error)?;
     let mut content = Vec::new();
     let mut keep = |bytes: &[u8], position: u64| {
-        append_content(&mut content, bytes, position);
+        append_without_trailing_zeros(&mut content, bytes, position);
         Ok(())
     };
     for_each_file_chunk(&file, &mut keep).map_err(error)?;
@@ -387,59 +391,60 @@ fn for_each_file_chunk(file: &File, piece: &mut dyn FnMut(&[u8], u64) -> io::Res
     Ok(())
 }
 
-/// The database to which a journal belongs. The same contents have different meanings in each.
+/// The database to which a fjall journal file belongs. It determines whether an invalid batch is a torn write or
+/// corruption.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Database {
-    /// Every batch was synced before the next one was written.
+pub enum DatabaseKind {
+    /// The Raft log: every batch is synced before the next one is written.
     Wal,
-    /// Only journals that were completed are synced.
+    /// The state tables: a fjall journal file is only synced when it is sealed.
     State,
 }
 
-impl Database {
-    /// Returns whether the newest journal may be truncated before this batch, regardless of what follows it.
+impl DatabaseKind {
+    /// Returns whether the newest fjall journal file may be truncated before this batch, regardless of what follows it.
     ///
     /// NOTE: This is not allowed if the batch is out of order. A sequence number that corruption has increased would
     /// take precedence over newer rows in table files. An old applied position could then shadow newer rows, and the
     /// log would be applied to them again.
     fn may_truncate_at_batch(self, bad: &InvalidBatch) -> bool {
-        self == Database::State && !bad.is_out_of_order
+        self == DatabaseKind::State && !bad.is_out_of_order
     }
 }
 
 /// Repairs that the journals of a database need before fjall may open it.
 #[derive(Clone, Debug, Default)]
 pub struct JournalRepairs {
-    /// Journals with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the log
-    /// (`state/`).
+    /// fjall journal files with an unacknowledged write at the end (`wal/`), or with rows that can be restored from the
+    /// log (`state/`).
     pub torn: Vec<JournalTruncation>,
-    /// Journals that have lost synced data.
+    /// fjall journal files that have lost synced data.
     pub damaged: Vec<JournalTruncation>,
     /// Descriptions of additional corruption.
-    pub missing: Vec<String>,
-    /// Number of intact batches in all journals.
+    pub other_corruption: Vec<String>,
+    /// Number of intact batches in all fjall journal files.
     pub batches: u64,
 }
 
-/// A journal that must be truncated.
+/// A fjall journal file that must be truncated.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalTruncation {
-    /// The journal.
+    /// Path of the fjall journal file.
     pub path: PathBuf,
-    /// End of its intact batches.
+    /// Offset after the last intact batch.
     pub offset: u64,
-    /// End of the non-zero bytes.
+    /// Offset after the last non-zero byte of the fjall journal file.
     pub ends_at: u64,
     /// Why the batch at the offset is invalid.
     pub reason: &'static str,
-    /// See [`InvalidBatch::batches_after`].
+    /// Number of intact batches at or after the truncation offset.
     pub batches_after: u64,
 }
 
 impl JournalRepairs {
     /// Returns whether synced data was lost.
     pub fn is_damaged(&self) -> bool {
-        !self.damaged.is_empty() || !self.missing.is_empty()
+        !self.damaged.is_empty() || !self.other_corruption.is_empty()
     }
 
     /// Describes the corruption in one sentence.
@@ -452,11 +457,11 @@ impl JournalRepairs {
                 .to_string_lossy()
                 .into_owned();
             format!(
-                "journal {name} at byte {}: {} (intact batches after this point: {})",
+                "WAL file {name} at byte {}: {} (intact batches after this point: {})",
                 cut.offset, cut.reason, cut.batches_after
             )
         });
-        self.missing
+        self.other_corruption
             .iter()
             .cloned()
             .chain(cuts)
@@ -465,15 +470,15 @@ impl JournalRepairs {
     }
 }
 
-/// Scans the journals in a database directory without modifying them.
+/// Scans the fjall journal files in a database directory without modifying them.
 ///
 /// # Errors
 /// A directory or file cannot be read.
-pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, StorageError> {
+pub fn scan_journals(dir: &Path, database: DatabaseKind) -> Result<JournalRepairs, StorageError> {
     let mut result = JournalRepairs::default();
     let journals = list_journals(dir)?;
-    if journals.is_empty() && database == Database::Wal {
-        result.missing.push("no journal found".to_owned());
+    if journals.is_empty() && database == DatabaseKind::Wal {
+        result.other_corruption.push("no journal found".to_owned());
     }
     let newest = journals.last().map(|(number, _)| *number);
     let mut before: Option<(u64, Option<u64>)> = None;
@@ -481,8 +486,8 @@ pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, S
         let mut scan = scan_file(&path)?;
         if let Some((number_before, sequence_before)) = before {
             if number != number_before + 1 {
-                result.missing.push(format!(
-                    "journals between {number_before} and {number} are missing"
+                result.other_corruption.push(format!(
+                    "WAL files between {number_before} and {number} are missing"
                 ));
             }
             if let (Some(last), Some((first, _))) = (sequence_before, scan.sequences)
@@ -491,15 +496,15 @@ pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, S
                 let ends_at = scan.bad.as_ref().map_or(scan.valid_bytes, |bad| bad.ends_at);
                 // These batches are intact, so they were written completely and are not torn.
                 let batches_after = scan.batches;
-                let reason = "sequence numbers do not continue from the previous journal";
-                scan = Scan {
+                let reason = "sequence numbers do not continue from the previous WAL file";
+                scan = JournalScan {
                     bad: Some(InvalidBatch {
                         reason,
                         batches_after,
                         is_out_of_order: true,
                         ends_at,
                     }),
-                    ..Scan::default()
+                    ..JournalScan::default()
                 };
             }
         }
@@ -526,12 +531,12 @@ pub fn scan_journals(dir: &Path, database: Database) -> Result<JournalRepairs, S
     Ok(result)
 }
 
-/// The number in the name of a journal; `None` for any other file.
+/// The number in the name of a fjall journal file; `None` for any other file.
 pub(crate) fn journal_number(path: &Path) -> Option<u64> {
     dir::parse_canonical_number(path.file_name()?.to_str()?.strip_suffix(".jnl")?)
 }
 
-/// The journals by number, ascending.
+/// Lists the fjall journal files in ascending order of their numbers.
 pub(crate) fn list_journals(dir: &Path) -> Result<Vec<(u64, PathBuf)>, StorageError> {
     let numbered = |path: PathBuf| Some((journal_number(&path)?, path));
     let mut journals: Vec<_> = dir::list(dir)?.into_iter().filter_map(numbered).collect();
@@ -562,8 +567,8 @@ pub(crate) fn rewrite_newest_journal(dir: &Path, faults: &Faults) -> Result<(), 
     file.sync_all().map_err(error)
 }
 
-/// Copies the part after `cut.offset` (the entire journal if it is corrupt) into `aside/`, truncates the journal, and
-/// syncs the file and the directory. Returns the path of the copy.
+/// Copies the part after `cut.offset` (the entire fjall journal file if it is corrupt) into `aside/`, truncates the
+/// journal, and syncs the file and the directory. Returns the path of the copy.
 pub(crate) fn quarantine_and_truncate(
     paths: &Paths,
     cut: &JournalTruncation,
@@ -594,7 +599,7 @@ pub(crate) fn quarantine_and_truncate(
     Ok(copy)
 }
 
-/// Truncates a journal, and syncs the file and the directory.
+/// Truncates a fjall journal file, and syncs the file and the directory.
 pub(crate) fn truncate(cut: &JournalTruncation, faults: &Faults) -> Result<(), StorageError> {
     let error = |source| StorageError::file("cannot truncate", &cut.path, source);
     faults.check_failpoint(FailPoint::JournalCut).map_err(error)?;

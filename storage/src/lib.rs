@@ -4,7 +4,7 @@
 //! |---|---|---|
 //! | `FORMAT` | format version, identity | written last when the directory is initialized |
 //! | `LOCK` | locked by the process that uses the directory | – |
-//! | `mark` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
+//! | `checkpoint` | identity, boot number (restart counter), term, vote, end of the synced log, suspected data loss | synced on every write |
 //! | `members` | copy of the memberships in the log | replaced atomically, synced |
 //! | `wal/` | fjall: the log, term and vote, the base of the log | every batch synced |
 //! | `state/` | fjall: the tables of the state machine and their applied position | before the log is compacted |
@@ -21,7 +21,7 @@
 //! All functions block; this crate uses no async runtime. States of a data directory:
 //!
 //! ```text
-//! Folder::open ── stage ──► Empty ── begin ──► Begun ── finish ──► Formed ── start ──► Opened
+//! DataDir::open ── stage ──► Empty ── begin_init ──► Started ── finish_init ──► Formed ── start ──► Opened
 //! ```
 //!
 //! [`OpenedStorage`] has one part for each owner: [`LogWriter`] for its thread, [`LogReader`] for the thread that reads
@@ -29,13 +29,13 @@
 //! [`raft::RecoveredState`] for the core.
 //!
 //! # Guarantees
-//! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the file `mark`,
-//!   too.
+//! * After a [`WriterEvent::Persisted`] the write is synced in the log. A term or vote is synced in the log checkpoint
+//!   file, too.
 //! * After a crash or power cut, opening the directory recovers everything that was reported as complete, or reports
 //!   that this is not possible. In the latter case, the node starts as *suspect* and counts towards no quorum until a
 //!   leader has confirmed that it has caught up, or opening fails with an error that says what to do. Detected
 //!   corruption is always reported.
-//! * Known limitation: the log above the fsync position recorded in `mark` (at most one second or 8 MiB) may be
+//! * Known limitation: the log above the fsync position recorded in `checkpoint` (at most one second or 8 MiB) may be
 //!   corrupted on disk after it was reported as complete. If that happens to the last batch, it is indistinguishable
 //!   from a torn write.
 //! * Startup deletes no data. An OS error aborts it, and is never treated as corruption.
@@ -52,30 +52,30 @@
 mod acknowledgements;
 pub mod backup;
 mod ballast;
-mod cause;
 mod changes;
 pub mod codec;
 mod data_dir;
 mod database;
 mod dir;
 mod error;
+mod error_hints;
 pub mod fault;
-mod finding;
+mod recovery_finding;
+mod fjall_internals;
 mod frames;
 mod hard_state;
 mod incremental_sync;
-mod install;
-mod internals;
+mod snapshot_install;
 pub mod journal;
 mod log;
-pub mod mark;
+pub mod checkpoint;
 mod membership;
-mod merge;
+mod compaction;
 mod metrics;
 mod open;
 pub mod platform;
 pub mod recover;
-mod secret_hash;
+mod seeded_hash;
 pub mod snapshot;
 mod space;
 mod store;
@@ -88,16 +88,16 @@ mod writer;
 use std::fmt;
 use std::str::FromStr;
 
-pub use cause::DatabaseError;
 pub use data_dir::{DataDir, InitStage};
-pub use dir::{FORMAT_VERSION, Format, Paths, read as read_whole_file, write_file_atomically};
+pub use dir::{FORMAT_VERSION, FormatFile, Paths, read as read_whole_file, write_file_atomically};
 pub use error::{OpenError, ReadError, StorageError};
-pub use finding::Finding;
+pub use error_hints::DatabaseError;
+pub use recovery_finding::RecoveryFinding;
 pub use frames::FrameFile;
 pub use incremental_sync::IncrementalSyncFile;
 pub use log::LogReader;
 pub use metrics::{BATCH_BUCKETS, Histogram, SYNC_BUCKETS_US, WriterMetrics};
-pub use secret_hash::SecretHash;
+pub use seeded_hash::RandomSeedHashBuilder;
 pub use snapshot::{SnapshotFile, Snapshots};
 pub use space::{InsufficientSpace, RESERVE_BYTES, SpaceProbe, Volume, statvfs};
 pub use table::{KEY_BYTES_MAX, Rows, Table, Tables, TablesBatch, TablesView};
@@ -136,23 +136,24 @@ pub struct Options {
     /// Whether to verify all state tables, and replace them if one is corrupt. Otherwise, tables that can be opened are
     /// only replaced if they can be rebuilt from the log.
     pub repairs_state: bool,
-    /// Description of the state tables for repairs.
+    /// Describes the state tables, so that they can be repaired.
     pub layout: StateLayout,
 }
 
 /// Reads the membership from the state tables.
 pub type ReadMembership = fn(&TablesView) -> Result<Option<raft::Configuration>, StorageError>;
 
-/// Description of the content of the state tables for repairs.
+/// Information about the contents of the state tables that a repair needs.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct StateLayout {
     /// The tables whose corrupt rows may be discarded if an operator accepts the loss, with names for the report.
-    pub dispensable: &'static [(Table, &'static str)],
-    /// Reads the membership at the applied position, for a node that has lost its other copies.
+    pub discardable: &'static [(Table, &'static str)],
+    /// Reads the membership at the applied log position, for a node that has lost its other copies.
     pub membership: Option<ReadMembership>,
 }
 
-/// An open data directory, split into one part for each owner. The directory stays locked until all parts are dropped.
+/// An open data directory, split into components for different threads. The directory stays locked until all
+/// components are dropped.
 pub struct OpenedStorage {
     /// ID, incarnation and boot number (restart counter) of this node. The boot number is new and already durable.
     pub identity: raft::Identity,
@@ -171,7 +172,7 @@ pub struct OpenedStorage {
     /// Snapshot files.
     pub snapshots: Snapshots,
     /// Problems that were found and handled; the caller should log them.
-    pub findings: Vec<Finding>,
+    pub findings: Vec<RecoveryFinding>,
 }
 
 #[cfg(test)]

@@ -23,10 +23,10 @@ use raft::{Checksum, Entry, EntryId, Index, LogBase, Term};
 use crate::dir::DataDirLock;
 use crate::error::{ReadError, StorageError};
 use crate::fault::Faults;
+use crate::fjall_internals::{self, LsmTree};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
-use crate::internals::{self, Tree};
 use crate::{codec, database, journal};
-pub(crate) use chain::Chain;
+pub(crate) use chain::LogScan;
 
 /// Size at which a memtable is flushed, as counted by fjall: key, value, and about 70 bytes per row. It is small so
 /// that flushes are short and journals can be deleted early.
@@ -52,7 +52,7 @@ const BLOCK_BYTES: u32 = 64 << 10;
 /// Size of the block cache. Only slow peers need entries from the tables, and these are read once in ascending order.
 const CACHE_BYTES: u64 = 1 << 20;
 
-/// Keys of the `hard` keyspace.
+/// Keys of the keyspace `hard`, which stores the Raft hard state and the compaction point.
 const HARD_STATE_KEY: &[u8] = b"hard";
 const LOG_BASE_KEY: &[u8] = b"base";
 
@@ -61,15 +61,15 @@ const LOG_BASE_KEY: &[u8] = b"base";
 pub(crate) struct Wal {
     /// `None` only if reopening the log has failed.
     open: Arc<RwLock<Option<Keyspaces>>>,
-    folder: PathBuf,
+    dir: PathBuf,
     /// Keeps the data directory locked as long as the log can be written.
     _lock: Arc<DataDirLock>,
 }
 
 struct Keyspaces {
     db: Database,
-    log: Tree,
-    hard: Tree,
+    log: LsmTree,
+    hard: LsmTree,
     has_worker: bool,
 }
 
@@ -85,12 +85,12 @@ pub(crate) struct WalChange {
 }
 
 impl Wal {
-    /// Opens or creates the database. An existing directory and its journals must have been scanned first.
+    /// Opens or creates the database. An existing directory and its fjall journal files must have been scanned first.
     pub(crate) fn open(dir: &Path, lock: &Arc<DataDirLock>, has_worker: bool) -> Result<Wal, StorageError> {
         let open = Keyspaces::open(dir, has_worker).map_err(|source| StorageError::wal(dir, source))?;
         Ok(Wal {
             open: Arc::new(RwLock::new(Some(open))),
-            folder: dir.to_owned(),
+            dir: dir.to_owned(),
             _lock: lock.clone(),
         })
     }
@@ -100,16 +100,16 @@ impl Wal {
     pub(crate) fn reopen(&self, has_worker: bool, faults: &Faults) -> Result<(), StorageError> {
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
         *open = None;
-        let scan = journal::scan_journals(&self.folder, journal::Database::Wal)?;
+        let scan = journal::scan_journals(&self.dir, journal::DatabaseKind::Wal)?;
         if scan.is_damaged() {
             return Err(StorageError::Poisoned);
         }
         scan.torn
             .iter()
             .try_for_each(|cut| journal::truncate(cut, faults))?;
-        journal::rewrite_newest_journal(&self.folder, faults)?;
-        let opened = Keyspaces::open(&self.folder, has_worker);
-        *open = Some(opened.map_err(|source| StorageError::wal(&self.folder, source))?);
+        journal::rewrite_newest_journal(&self.dir, faults)?;
+        let opened = Keyspaces::open(&self.dir, has_worker);
+        *open = Some(opened.map_err(|source| StorageError::wal(&self.dir, source))?);
         Ok(())
     }
 
@@ -119,10 +119,10 @@ impl Wal {
     ) -> Result<T, StorageError> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         let open = open.as_ref().ok_or(StorageError::Poisoned)?;
-        work(open).map_err(|source| StorageError::wal(&self.folder, source))
+        work(open).map_err(|source| StorageError::wal(&self.dir, source))
     }
 
-    pub(crate) fn has_worker(&self) -> bool {
+    pub(crate) fn has_flush_worker(&self) -> bool {
         self.with_keyspaces(|open| Ok(open.has_worker)).unwrap_or(false)
     }
 
@@ -160,12 +160,12 @@ impl Wal {
         })
     }
 
-    /// Flushes the memtables of an idle log to free memory and journals, if they are large enough to justify a table
-    /// file. Does not wait for the flushes.
+    /// Flushes the memtables of an idle log to free memory and fjall journal files, if they are large enough to justify
+    /// a table file. Does not wait for the flushes.
     pub(crate) fn flush_when_idle(&self) -> Result<(), StorageError> {
         self.with_keyspaces(|open| {
             let has_journals = open.db.journal_count() > 1;
-            // The order matters: a journal can be deleted after both are flushed.
+            // The order matters: a fjall journal file can be deleted only after both keyspaces are flushed.
             for tree in [&open.hard, &open.log] {
                 let bytes = tree.memtable_bytes();
                 if open.has_worker && (bytes >= IDLE_FLUSH_BYTES_MIN || (bytes > 0 && has_journals)) {
@@ -176,9 +176,9 @@ impl Wal {
         })
     }
 
-    /// Size of the memtables, which are written to tables before their journal is deleted.
+    /// Size of the memtables, which are written to tables before their fjall journal file is deleted.
     pub(crate) fn pending_bytes(&self) -> u64 {
-        let bytes = self.with_keyspaces(|open| Ok(internals::memtables_bytes(&open.db)));
+        let bytes = self.with_keyspaces(|open| Ok(fjall_internals::memtables_bytes(&open.db)));
         bytes.unwrap_or(0)
     }
 
@@ -216,14 +216,14 @@ impl Wal {
         })
     }
 
-    /// Reads the chain of entries that follows `base`.
-    pub(crate) fn read_chain(&self, base: LogBase, keep_above: Index) -> Chain {
-        let mut chain = Chain::new(base);
+    /// Reads the entries after `base`, and verifies their checksum chain.
+    pub(crate) fn scan_and_verify_entries(&self, base: LogBase, keep_above: Index) -> LogScan {
+        let mut chain = LogScan::new(base);
         let walked = self.with_keyspaces(|open| {
             for row in open.rows_after_index(base.id.index) {
                 let (key, value) = row.into_inner()?;
                 if let Err(reason) = chain.push(key_index(&key), &Bytes::from(value), keep_above) {
-                    chain.broken = Some(reason);
+                    chain.break_reason = Some(reason);
                     break;
                 }
             }
@@ -241,7 +241,7 @@ impl Wal {
         self.with_keyspaces(|open| {
             let dropped = open.log.drop_tables_below_key(&first.0.to_be_bytes());
             Ok(
-                match dropped.map_err(|source| StorageError::wal(&self.folder, source)) {
+                match dropped.map_err(|source| StorageError::wal(&self.dir, source)) {
                     Err(error) if error.is_disk_full() => database::manifest_in_use(&open.log).map(drop),
                     dropped => dropped,
                 },
@@ -253,8 +253,8 @@ impl Wal {
 impl Keyspaces {
     fn open(dir: &Path, has_worker: bool) -> fjall::Result<Keyspaces> {
         let db = database::open(dir, CACHE_BYTES, has_worker)?;
-        // The log is read in ranges of existing keys. So filters would be useless, and small blocks would only make
-        // writing slower.
+        // The log is only read by range scans over existing keys, so Bloom filters would be useless, and
+        // small blocks would only slow down writes.
         let options = || {
             KeyspaceCreateOptions::default()
                 .max_memtable_size(MEMTABLE_BYTES)
@@ -262,8 +262,8 @@ impl Keyspaces {
                 .filter_policy(FilterPolicy::disabled())
         };
         Ok(Keyspaces {
-            log: Tree::new(db.clone(), db.keyspace("log", options)?),
-            hard: Tree::new(db.clone(), db.keyspace("hard", options)?),
+            log: LsmTree::new(db.clone(), db.keyspace("log", options)?),
+            hard: LsmTree::new(db.clone(), db.keyspace("hard", options)?),
             db,
             has_worker,
         })
@@ -284,8 +284,8 @@ impl Keyspaces {
         let size = self.log.memtable_bytes();
         if size > 0 && size + bytes > MEMTABLE_BYTES {
             self.log.flush()?;
-            // `hard` gets only a few bytes with every batch. Its memtable would take days to fill, and no journal could
-            // be deleted until then.
+            // The hard state keyspace gets only a few bytes with every batch. Its memtable would take days to fill, and
+            // no fjall journal file could be deleted until then.
             if self.db.journal_count() > 1 {
                 self.hard.flush()?;
             }
@@ -304,13 +304,13 @@ impl Keyspaces {
 }
 
 fn key_index(key: &[u8]) -> u64 {
-    // Keys always have 8 bytes. Any other key becomes index 0, which breaks the chain wherever it occurs.
+    // Keys always have 8 bytes. Any other key becomes index 0, which always fails the log's continuity check.
     key.try_into().map_or(0, u64::from_be_bytes)
 }
 
 /// Reads entries for slow peers. Can be used on any thread.
 ///
-/// The entries may be replaced in the log at the same moment. So the core compares their terms with the log again.
+/// The entries may be replaced in the log at the same moment. So the Raft core compares their terms with the log again.
 #[derive(Clone)]
 pub struct LogReader {
     wal: Wal,
@@ -333,10 +333,10 @@ impl LogReader {
     /// at least one entry, and as many as fit into `bytes_max` by [`Entry::size_bytes`].
     ///
     /// # Errors
-    /// [`ReadError::Gone`] if the first entry is compacted or not durable yet; otherwise a corrupt entry or an I/O
+    /// [`ReadError::Compacted`] if the first entry is compacted or not durable yet; otherwise a corrupt entry or an I/O
     /// error.
     pub fn entries(&self, range: Range<Index>, bytes_max: usize) -> Result<Vec<Entry>, ReadError> {
-        let gone = || ReadError::Gone {
+        let gone = || ReadError::Compacted {
             asked: range.start,
             first: self.first_index(),
         };
@@ -382,7 +382,7 @@ impl LogReader {
             }
             entries.push(entry);
         }
-        // The log was compacted during the read, so these entries may be obsolete ones.
+        // The log was compacted during the read, so these entries may be obsolete.
         if entries.is_empty() || range.start < self.first_index() {
             return Err(gone());
         }

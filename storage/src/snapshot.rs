@@ -47,19 +47,19 @@ pub(crate) type RowCallback<'a> = dyn FnMut(&[u8], &[u8]) -> Result<(), StorageE
 
 /// The snapshots of a data directory. Clones share the same state.
 #[derive(Clone)]
-pub struct Snapshots(Arc<Inner>);
+pub struct Snapshots(Arc<SnapshotsInner>);
 
-struct Inner {
-    folder: PathBuf,
-    room: Arc<DiskBudget>,
+struct SnapshotsInner {
+    dir: PathBuf,
+    disk_budget: Arc<DiskBudget>,
     faults: Faults,
-    state: Mutex<State>,
+    state: Mutex<SnapshotsState>,
 }
 
 #[derive(Default)]
-struct State {
+struct SnapshotsState {
     latest: Option<SnapshotFile>,
-    /// The snapshot that was verified for a transfer.
+    /// The snapshot whose checksum was already verified for sending to a peer.
     verified: Option<SnapshotMeta>,
 }
 
@@ -78,7 +78,7 @@ impl Snapshots {
         for entry in fs::read_dir(dir).map_err(error)? {
             let path = entry.map_err(error)?.path();
             match path.extension().and_then(|extension| extension.to_str()) {
-                // An unfinished file, which is useless.
+                // Delete the temporary file of an unfinished snapshot.
                 Some("tmp") if path.ends_with(CREATING_FILE) || path.ends_with(RECEIVING_FILE) => {
                     dir::remove(&path)?
                 }
@@ -93,16 +93,17 @@ impl Snapshots {
         files.sort_by_key(|file| (file.meta.last.index, file.meta.last.term));
         let latest = files.pop();
         for older in files {
-            // Left behind by a crash after a new snapshot was renamed and before the old one was deleted.
+            // The older file was left behind by a crash after a new snapshot was renamed and before the old one was
+            // deleted.
             fs::remove_file(&older.path).map_err(error)?;
         }
-        let state = State {
+        let state = SnapshotsState {
             latest,
             verified: None,
         };
-        let inner = Inner {
-            folder: dir.to_owned(),
-            room: Arc::clone(room),
+        let inner = SnapshotsInner {
+            dir: dir.to_owned(),
+            disk_budget: Arc::clone(room),
             faults: faults.clone(),
             state: Mutex::new(state),
         };
@@ -123,7 +124,7 @@ impl Snapshots {
             .cloned()
     }
 
-    /// The newest file.
+    /// Returns the newest snapshot file.
     pub(crate) fn latest_file(&self) -> Option<SnapshotFile> {
         self.state().latest.clone()
     }
@@ -156,12 +157,12 @@ impl Snapshots {
         configuration: &Configuration,
         fill: impl FnOnce(&mut RowCallback<'_>) -> Result<(), E>,
     ) -> Result<SnapshotMeta, E> {
-        let tmp = self.0.folder.join(CREATING_FILE);
-        let made = self.write(&tmp, point, configuration, fill);
-        if made.is_err() {
+        let tmp = self.0.dir.join(CREATING_FILE);
+        let created = self.write(&tmp, point, configuration, fill);
+        if created.is_err() {
             remove_unfinished_file(&tmp);
         }
-        made
+        created
     }
 
     /// Checks whether there is enough disk space for the rows of `view`. If necessary, the previous snapshot is
@@ -169,7 +170,7 @@ impl Snapshots {
     fn ensure_disk_space(&self, view: &TablesView) -> Result<(), InsufficientSpace> {
         if self
             .0
-            .room
+            .disk_budget
             .check_space_for_snapshot(view.size_bytes_max())
             .is_ok()
         {
@@ -180,7 +181,7 @@ impl Snapshots {
         let needed_bytes = rows
             .map(|(key, value)| (key.len() + value.len() + ROW_OVERHEAD_BYTES) as u64)
             .sum();
-        let Err(no_room) = self.0.room.check_space_for_snapshot(needed_bytes) else {
+        let Err(no_room) = self.0.disk_budget.check_space_for_snapshot(needed_bytes) else {
             return Ok(());
         };
         let older = self
@@ -189,7 +190,7 @@ impl Snapshots {
             .take_if(|older| no_room.free_bytes.saturating_add(older.meta.size_bytes) >= needed_bytes);
         let Some(older) = older else { return Err(no_room) };
         remove_unfinished_file(&older.path);
-        self.0.room.check_space_for_snapshot(needed_bytes)
+        self.0.disk_budget.check_space_for_snapshot(needed_bytes)
     }
 
     fn write<E: From<StorageError>>(
@@ -208,8 +209,10 @@ impl Snapshots {
         fill(&mut |key, value| {
             unchecked_bytes += (key.len() + value.len()) as u64;
             if unchecked_bytes >= SPACE_CHECK_INTERVAL_BYTES {
-                // Other parts of the server write to the disk as well.
-                self.0.room.check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
+                // Recheck the free space, because other components write to the same disk.
+                self.0
+                    .disk_budget
+                    .check_space_for_snapshot(SPACE_CHECK_INTERVAL_BYTES)?;
                 unchecked_bytes = 0;
             }
             writer.write_row(key, value).map_err(error)
@@ -296,22 +299,22 @@ impl Snapshots {
             // Dropping the previous receiver deletes its file, which has the same name.
             *receiver = None;
             self.0
-                .room
+                .disk_budget
                 .check_space_for_snapshot(chunk.meta.size_bytes.saturating_mul(2))?;
             *receiver = Some(SnapshotReceiver::create(
-                &self.0.folder.join(RECEIVING_FILE),
+                &self.0.dir.join(RECEIVING_FILE),
                 chunk.meta.clone(),
             )?);
         }
-        let path = self.0.folder.join(RECEIVING_FILE);
+        let path = self.0.dir.join(RECEIVING_FILE);
         let Some(active) = receiver.as_mut().filter(|active| active.meta == chunk.meta) else {
             return Err(StorageError::SnapshotDamaged {
                 path,
-                reason: "the first chunk is missing",
+                reason: "the first snapshot chunk is missing",
             });
         };
         if active.is_due_for_sync(chunk) {
-            self.0.room.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
+            self.0.disk_budget.check_space_for_snapshot(RECEIVE_SYNC_BYTES)?;
         }
         active.append(chunk)?;
         if !chunk.last {
@@ -326,14 +329,14 @@ impl Snapshots {
 
     /// Syncs a complete file, renames it, syncs the directory, and deletes the previous snapshot.
     fn finalize_file(&self, tmp: &Path, file: &File, meta: SnapshotMeta) -> Result<(), StorageError> {
-        let path = self.0.folder.join(file_name(&meta));
+        let path = self.0.dir.join(file_name(&meta));
         let error = |source| StorageError::file("cannot write", &path, source);
         self.check_failpoint(FailPoint::SnapshotSync)?;
         file.sync_all().map_err(error)?;
         self.check_failpoint(FailPoint::SnapshotRename)?;
         fs::rename(tmp, &path).map_err(error)?;
         self.check_failpoint(FailPoint::SnapshotRenamed)?;
-        dir::sync_directory(&self.0.folder)?;
+        dir::sync_directory(&self.0.dir)?;
         let opened = SnapshotFile {
             file: Arc::new(File::open(&path).map_err(error)?),
             meta,
@@ -364,7 +367,7 @@ impl Snapshots {
         Ok(())
     }
 
-    fn state(&self) -> MutexGuard<'_, State> {
+    fn state(&self) -> MutexGuard<'_, SnapshotsState> {
         self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -372,7 +375,7 @@ impl Snapshots {
         self.0
             .faults
             .check_failpoint(point)
-            .map_err(|source| StorageError::file("cannot write", &self.0.folder, source))
+            .map_err(|source| StorageError::file("cannot write", &self.0.dir, source))
     }
 }
 
@@ -431,11 +434,11 @@ impl SnapshotReceiver {
         let skip = self
             .offset
             .checked_sub(chunk.offset)
-            .ok_or_else(|| damaged("a chunk is missing"))?;
+            .ok_or_else(|| damaged("a snapshot chunk is missing"))?;
         let skip = usize::try_from(skip).unwrap_or(usize::MAX).min(chunk.data.len());
         let new = chunk.data.slice(skip..);
         if self.offset + new.len() as u64 > self.meta.size_bytes {
-            return Err(damaged("the data exceeds the expected size"));
+            return Err(damaged("the received data exceeds the expected snapshot size"));
         }
         let error = |source| StorageError::file("cannot write", &self.path, source);
         self.file.write_all_at(&new, self.offset).map_err(error)?;
@@ -448,7 +451,7 @@ impl SnapshotReceiver {
         Ok(())
     }
 
-    /// Checks that size, checksum and header are as announced.
+    /// Checks that size, checksum and header match the metadata sent by the leader.
     fn verify(&self) -> Result<(), StorageError> {
         let damaged = |reason| StorageError::SnapshotDamaged {
             path: self.path.clone(),
@@ -473,7 +476,9 @@ impl SnapshotReceiver {
             checksum: self.meta.checksum,
         };
         if stream.log_position() != point || stream.configuration() != &self.meta.configuration {
-            return Err(damaged("the header does not match the expected metadata"));
+            return Err(damaged(
+                "the snapshot header does not match the expected metadata",
+            ));
         }
         Ok(())
     }
@@ -494,7 +499,7 @@ pub struct SnapshotFile {
 }
 
 impl SnapshotFile {
-    /// Reads the name and the header. [`SnapshotFile::verify`] checks the blocks.
+    /// Opens a snapshot file, and parses its name and header. [`SnapshotFile::verify`] checks the blocks.
     pub fn open(path: &Path) -> Result<SnapshotFile, StorageError> {
         let error = |source| StorageError::file("cannot read", path, source);
         let damaged = |reason| StorageError::SnapshotDamaged {
@@ -611,7 +616,7 @@ impl SnapshotFile {
     }
 }
 
-/// `<index>-<term>-<crc32 of the file>.snapshot`
+/// Returns the snapshot's file name: `<index>-<term>-<crc32 of the file>.snapshot`.
 fn file_name(meta: &SnapshotMeta) -> String {
     format!(
         "{:020}-{:020}-{:08x}.snapshot",

@@ -1,10 +1,10 @@
 //! Monitors the free disk space, so that writes stop before it runs out.
 //!
-//! The space needed by the next merge of the state tables counts as used: deleted rows only free space through a merge,
-//! so there must always be enough for one. If the remaining free space is below the reserve, the core rejects
-//! proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve, nothing is
-//! accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another program
-//! can still fill the volume between a check and a write. The write is then retried later.
+//! The space needed by the next compaction of the state tables counts as used: deleted rows only free space through a
+//! compaction, so there must always be enough for one. If the remaining free space is below the free-space reserve, the
+//! core rejects proposals, and followers neither append nor acknowledge entries. Below a quarter of the reserve,
+//! nothing is accepted. For hysteresis, a level only ends when the free space reaches 1.25 times its threshold. Another
+//! program can still fill the volume between a check and a write. The write is then retried later.
 
 use std::io;
 use std::path::Path;
@@ -14,10 +14,10 @@ use std::time::{Duration, Instant};
 
 use raft::DiskSpaceLevel;
 
-/// Default reserve.
+/// Default amount of disk space that is kept free.
 pub const RESERVE_BYTES: u64 = 512 << 20;
 
-/// For volumes smaller than this, the default reserve is a tenth of their size.
+/// For volumes smaller than this, the default free-space reserve is a tenth of their size.
 const SMALL_VOLUME_BYTES: u64 = 5 << 30;
 
 /// For this long after a write has filled the volume, other failed writes are assumed to have the same cause.
@@ -48,71 +48,72 @@ pub(crate) fn is_disk_full_error(error: &io::Error) -> bool {
     )
 }
 
-/// The disk space budget of all large writers: merges of the state tables, runs and snapshots. They check it before
-/// they start. There is one for each open data directory.
+/// The disk space budget of all large writers: compactions of the state tables, flushes and snapshots. They check it
+/// before they start. There is one for each open data directory.
 pub(crate) struct DiskBudget {
     probe: SpaceProbe,
     reserve_bytes: Option<u64>,
-    merges: Mutex<MergeReservations>,
-    /// Whether free space is below the reserve. Merges then run to free space, and not only to keep reads fast.
-    is_short: AtomicBool,
+    merges: Mutex<CompactionReservations>,
+    /// Whether free space is below the free-space reserve. Compactions then run to free space, and not only to keep
+    /// reads fast.
+    is_low: AtomicBool,
     /// Free bytes at the last check; 0 before the first one.
     free_bytes: AtomicU64,
     /// When a write last failed for lack of space.
     full_at: Mutex<Option<Instant>>,
 }
 
-/// Space that merges need before they free any.
+/// Disk space reserved for compactions, which write new tables before they delete the old ones.
 #[derive(Default)]
-struct MergeReservations {
-    /// Maximum size written by the next merge; during a merge, by the one after it.
+struct CompactionReservations {
+    /// Maximum size written by the next compaction; excludes a running compaction.
     due_bytes: u64,
-    under_way: Option<RunningMerge>,
+    running: Option<RunningCompaction>,
 }
 
-struct RunningMerge {
-    /// Maximum size written by this merge.
+struct RunningCompaction {
+    /// Maximum size written by this compaction.
     cost_bytes: u64,
-    /// Free bytes at its start.
+    /// Free bytes when the compaction started.
     free_bytes: u64,
-    /// Bytes written by the log and by new sorted runs since the merge started.
+    /// Bytes written by the log and by new sorted runs since the compaction started.
     others_bytes: u64,
 }
 
-impl RunningMerge {
-    /// Number of bytes written by the merge so far. They are no longer free, and become free again when the replaced
-    /// tables are deleted.
+impl RunningCompaction {
+    /// Number of bytes written by the compaction so far. They are no longer free, and become free again when the
+    /// replaced tables are deleted.
     fn written_bytes(&self, free_bytes: u64) -> u64 {
         let gone = self.free_bytes.saturating_sub(free_bytes);
         gone.saturating_sub(self.others_bytes).min(self.cost_bytes)
     }
 }
 
-impl MergeReservations {
+impl CompactionReservations {
     fn written_bytes(&self, free_bytes: u64) -> u64 {
-        self.under_way
+        self.running
             .as_ref()
             .map_or(0, |merge| merge.written_bytes(free_bytes))
     }
 
-    /// Number of bytes that the current merge still has to write.
+    /// Number of bytes that the current compaction still has to write.
     fn remaining_bytes(&self, free_bytes: u64) -> u64 {
-        self.under_way
+        self.running
             .as_ref()
             .map_or(0, |merge| merge.cost_bytes - merge.written_bytes(free_bytes))
     }
 }
 
-/// Result of checking the volume.
+/// Result of measuring the free disk space.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Measurement {
+struct SpaceMeasurement {
     free_bytes: u64,
-    /// Bytes that will be written by the next merge and by flushing the data in memory.
+    /// Bytes that will be written by the next compaction and by flushing the data in memory.
     needed_bytes: u64,
     reserve_bytes: u64,
 }
 
-impl Measurement {
+impl SpaceMeasurement {
     fn spare_bytes(self) -> u64 {
         self.free_bytes.saturating_sub(self.needed_bytes)
     }
@@ -124,41 +125,41 @@ impl DiskBudget {
             probe,
             reserve_bytes,
             merges: Mutex::default(),
-            is_short: AtomicBool::new(false),
+            is_low: AtomicBool::new(false),
             free_bytes: AtomicU64::new(0),
             full_at: Mutex::new(None),
         }
     }
 
-    /// Checks whether there is space for a merge that writes this many bytes. Half of the reserve must remain, because
-    /// the log keeps growing in the meantime and deletions must not be rejected.
-    pub(crate) fn check_space_for_merge(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
+    /// Checks whether there is space for a compaction that writes this many bytes. Half of the free-space reserve must
+    /// remain, because the log keeps growing in the meantime and deletions must not be rejected.
+    pub(crate) fn check_space_for_compaction(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+        self.check_free_space(bytes, |seen, _| (seen.free_bytes, seen.reserve_bytes / 2))
     }
 
-    /// Checks whether there is space for a run of rows in addition to the current merge.
-    pub(crate) fn check_space_for_run(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, merges| {
+    /// Checks whether there is space for a new sorted run in addition to the current compaction.
+    pub(crate) fn check_space_for_flush(&self, bytes: u64) -> Result<(), InsufficientSpace> {
+        self.check_free_space(bytes, |seen, merges| {
             let left = merges.remaining_bytes(seen.free_bytes);
             (seen.free_bytes.saturating_sub(left), seen.reserve_bytes / 4)
         })
     }
 
-    /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next merge.
+    /// Checks whether there is space for a snapshot, or for the rows it contains, in addition to the next compaction.
     pub(crate) fn check_space_for_snapshot(&self, bytes: u64) -> Result<(), InsufficientSpace> {
-        self.check(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
+        self.check_free_space(bytes, |seen, _| (seen.spare_bytes(), seen.reserve_bytes / 2))
     }
 
     /// If the free space cannot be determined, the check passes. The write will then report the problem with the disk.
-    fn check(
+    fn check_free_space(
         &self,
         needed_bytes: u64,
-        usable_and_kept: impl FnOnce(Measurement, &MergeReservations) -> (u64, u64),
+        usable_and_kept: impl FnOnce(SpaceMeasurement, &CompactionReservations) -> (u64, u64),
     ) -> Result<(), InsufficientSpace> {
         let Some(seen) = self.measure(0) else {
             return Ok(());
         };
-        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.merges());
+        let (free_bytes, kept_bytes) = usable_and_kept(seen, &self.lock_compaction_reservations());
         if free_bytes >= needed_bytes.saturating_add(kept_bytes) {
             return Ok(());
         }
@@ -168,7 +169,8 @@ impl DiskBudget {
         })
     }
 
-    /// Records that a write failed for lack of space. Once its files are deleted, the volume no longer looks full.
+    /// Records that a write failed for lack of space. This must be remembered, because the volume no longer
+    /// looks full once the partial files are deleted.
     pub(crate) fn record_disk_full(&self) {
         *self.full_at.lock().unwrap_or_else(PoisonError::into_inner) = Some(Instant::now());
     }
@@ -178,44 +180,44 @@ impl DiskBudget {
         let full_at = *self.full_at.lock().unwrap_or_else(PoisonError::into_inner);
         full_at.is_some_and(|at| at.elapsed() < DISK_FULL_WINDOW)
             || self.is_low_on_space()
-            || self.check_space_for_run(bytes).is_err()
+            || self.check_space_for_flush(bytes).is_err()
     }
 
-    pub(crate) fn is_merging(&self) -> bool {
-        self.merges().under_way.is_some()
+    pub(crate) fn is_compacting(&self) -> bool {
+        self.lock_compaction_reservations().running.is_some()
     }
 
-    /// Free bytes. If they cannot be determined, a very large number.
+    /// Returns the free bytes on the volume, or a very large number if they cannot be determined.
     pub(crate) fn free_bytes(&self) -> u64 {
         self.measure(0).map_or(u64::MAX, |seen| seen.free_bytes)
     }
 
-    /// Sets the maximum size written by the next merge.
-    pub(crate) fn set_next_merge_cost(&self, due_bytes: u64) {
-        self.merges().due_bytes = due_bytes;
+    /// Sets the maximum size written by the next compaction.
+    pub(crate) fn reserve_for_next_compaction(&self, due_bytes: u64) {
+        self.lock_compaction_reservations().due_bytes = due_bytes;
     }
 
-    /// Runs a merge that writes at most this many bytes.
-    pub(crate) fn track_merge<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
-        self.merges().under_way = (self.probe)().ok().map(|volume| RunningMerge {
+    /// Runs a compaction that writes at most this many bytes.
+    pub(crate) fn track_compaction<T>(&self, cost_bytes: u64, merge: impl FnOnce() -> T) -> T {
+        self.lock_compaction_reservations().running = (self.probe)().ok().map(|volume| RunningCompaction {
             cost_bytes,
             free_bytes: volume.free_bytes,
             others_bytes: 0,
         });
         let merged = merge();
-        self.merges().under_way = None;
+        self.lock_compaction_reservations().running = None;
         merged
     }
 
-    /// Records bytes that were written by something other than a merge.
+    /// Records bytes that were written by something other than a compaction.
     pub(crate) fn record_written_bytes(&self, bytes: u64) {
-        if let Some(merge) = &mut self.merges().under_way {
+        if let Some(merge) = &mut self.lock_compaction_reservations().running {
             merge.others_bytes += bytes;
         }
     }
 
     pub(crate) fn is_low_on_space(&self) -> bool {
-        self.is_short.load(Ordering::Relaxed)
+        self.is_low.load(Ordering::Relaxed)
     }
 
     /// Free bytes at the last check; 0 before the first one.
@@ -223,14 +225,14 @@ impl DiskBudget {
         self.free_bytes.load(Ordering::Relaxed)
     }
 
-    /// Checks the volume. `pending_bytes` are in memory and will be written in any case.
-    fn measure(&self, pending_bytes: u64) -> Option<Measurement> {
+    /// Measures the free space. `pending_bytes` is the size of the buffered data that must still be flushed.
+    fn measure(&self, pending_bytes: u64) -> Option<SpaceMeasurement> {
         let volume = (self.probe)().ok()?;
         let free_bytes = volume.free_bytes;
         self.free_bytes.store(free_bytes, Ordering::Relaxed);
-        let merges = self.merges();
+        let merges = self.lock_compaction_reservations();
         let due_bytes = merges.due_bytes.saturating_sub(merges.written_bytes(free_bytes));
-        Some(Measurement {
+        Some(SpaceMeasurement {
             free_bytes,
             needed_bytes: due_bytes.saturating_add(pending_bytes),
             reserve_bytes: self.reserved_bytes(volume),
@@ -246,7 +248,7 @@ impl DiskBudget {
             })
     }
 
-    fn merges(&self) -> MutexGuard<'_, MergeReservations> {
+    fn lock_compaction_reservations(&self) -> MutexGuard<'_, CompactionReservations> {
         self.merges.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -261,7 +263,7 @@ impl DiskBudget {
 pub struct InsufficientSpace {
     /// Maximum number of bytes that would have been written.
     pub needed_bytes: u64,
-    /// Number of bytes available for it.
+    /// Number of bytes available for the write.
     pub free_bytes: u64,
 }
 
@@ -275,19 +277,19 @@ impl InsufficientSpace {
     }
 }
 
-/// Tracks the free space level. The level is stored, because leaving it requires more free space than entering it.
+/// Tracks the disk space level (ok, low or critical), with hysteresis.
 pub(crate) struct SpaceMonitor {
-    room: Arc<DiskBudget>,
+    disk_budget: Arc<DiskBudget>,
     level: DiskSpaceLevel,
-    seen: Measurement,
+    last_measurement: SpaceMeasurement,
 }
 
 impl SpaceMonitor {
-    pub(crate) fn new(room: Arc<DiskBudget>) -> SpaceMonitor {
+    pub(crate) fn new(disk_budget: Arc<DiskBudget>) -> SpaceMonitor {
         SpaceMonitor {
-            room,
+            disk_budget,
             level: DiskSpaceLevel::Ample,
-            seen: Measurement {
+            last_measurement: SpaceMeasurement {
                 free_bytes: 0,
                 needed_bytes: 0,
                 reserve_bytes: 0,
@@ -298,12 +300,12 @@ impl SpaceMonitor {
     /// Measures the free space. Returns the level if it has changed. If the free space cannot be determined, the level
     /// is unchanged, and the next write will report the problem with the disk.
     pub(crate) fn measure(&mut self, pending_bytes: u64) -> Option<DiskSpaceLevel> {
-        self.seen = self.room.measure(pending_bytes)?;
-        let level = next_level(self.level, self.seen);
+        self.last_measurement = self.disk_budget.measure(pending_bytes)?;
+        let level = next_disk_space_level(self.level, self.last_measurement);
         let changed = level != self.level;
         self.level = level;
-        self.room
-            .is_short
+        self.disk_budget
+            .is_low
             .store(level != DiskSpaceLevel::Ample, Ordering::Relaxed);
         changed.then_some(level)
     }
@@ -313,17 +315,18 @@ impl SpaceMonitor {
     }
 
     pub(crate) fn free_bytes(&self) -> u64 {
-        self.seen.free_bytes
+        self.last_measurement.free_bytes
     }
 
-    /// Size of the rows that must be removed so that writes are accepted after the next merge. `live_bytes` of the
-    /// `tables_bytes` survive a merge. A removed row counts twice: it frees its space, and no merge needs space for it.
-    pub(crate) fn excess_bytes(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
-        let Measurement {
+    /// Size of the rows that must be removed so that writes are accepted after the next compaction. `live_bytes` of the
+    /// `tables_bytes` survive a compaction. A removed row counts twice: it frees its space, and no compaction needs
+    /// space for it.
+    pub(crate) fn bytes_to_delete(&self, tables_bytes: u64, live_bytes: u64) -> u64 {
+        let SpaceMeasurement {
             free_bytes,
             needed_bytes,
             reserve_bytes,
-        } = self.seen;
+        } = self.last_measurement;
         let free_after = (free_bytes + tables_bytes).saturating_sub(live_bytes);
         let needed_after = needed_bytes
             .saturating_sub(tables_bytes)
@@ -335,15 +338,17 @@ impl SpaceMonitor {
         missing_after.div_ceil(2).max(missing_for_merge)
     }
 
-    /// Free space below which writes are rejected: the reserve plus the size written by the next merge.
+    /// Free space below which writes are rejected: the free-space reserve plus the size written by the next compaction.
     pub(crate) fn required_free_bytes(&self) -> u64 {
-        self.seen.reserve_bytes.saturating_add(self.seen.needed_bytes)
+        self.last_measurement
+            .reserve_bytes
+            .saturating_add(self.last_measurement.needed_bytes)
     }
 }
 
-/// Computes the level that follows `level`. It only becomes critical when the volume is actually almost full. At the
-/// low level there is still space for a merge, and deletions must be accepted.
-fn next_level(level: DiskSpaceLevel, seen: Measurement) -> DiskSpaceLevel {
+/// Computes the new disk space level from the current `level`. It only becomes critical when the volume is actually
+/// almost full. At the low level there is still space for a compaction, and deletions must be accepted.
+fn next_disk_space_level(level: DiskSpaceLevel, seen: SpaceMeasurement) -> DiskSpaceLevel {
     let (free, spare, reserve) = (seen.free_bytes, seen.spare_bytes(), seen.reserve_bytes);
     let quarter = reserve / 4;
     match level {
@@ -357,7 +362,7 @@ fn next_level(level: DiskSpaceLevel, seen: Measurement) -> DiskSpaceLevel {
     }
 }
 
-/// Free space needed to leave a level whose threshold is `bytes`.
+/// Free space needed to recover from a low or critical disk space level whose threshold is `bytes`.
 fn recovery_threshold(bytes: u64) -> u64 {
     bytes.saturating_add(bytes / 4)
 }
@@ -367,7 +372,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn level_drops_at_reserve_and_recovers_with_hysteresis() {
+    fn disk_space_level_drops_at_reserve_and_recovers_with_hysteresis() {
         let steps = [
             (1_000, DiskSpaceLevel::Ample),
             (999, DiskSpaceLevel::Low),
@@ -383,7 +388,7 @@ mod tests {
         ];
         let mut level = DiskSpaceLevel::Ample;
         for (free, expected) in steps {
-            level = next_level(level, measure(free, free));
+            level = next_disk_space_level(level, measure(free, free));
             assert_eq!(level, expected, "with {free} free");
         }
     }
@@ -396,53 +401,53 @@ mod tests {
         assert!(!is_full(Errno::IO));
     }
 
-    fn measure(free_bytes: u64, spare_bytes: u64) -> Measurement {
-        Measurement {
+    fn measure(free_bytes: u64, spare_bytes: u64) -> SpaceMeasurement {
+        SpaceMeasurement {
             free_bytes,
             needed_bytes: free_bytes - spare_bytes,
             reserve_bytes: 1_000,
         }
     }
 
-    /// Deletions must be accepted as long as there is space for the merge that they need.
+    /// Deletions must be accepted as long as there is space for the compaction that they need.
     #[test]
-    fn merge_reservation_causes_low_but_not_critical_level() {
+    fn compaction_reservation_causes_low_but_not_critical_level() {
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(50_000, 900)),
             DiskSpaceLevel::Low
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(50_000, 0)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(50_000, 0)),
             DiskSpaceLevel::Low
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Low, measure(50_000, 1_250)),
+            next_disk_space_level(DiskSpaceLevel::Low, measure(50_000, 1_250)),
             DiskSpaceLevel::Ample
         );
         assert_eq!(
-            next_level(DiskSpaceLevel::Ample, measure(249, 0)),
+            next_disk_space_level(DiskSpaceLevel::Ample, measure(249, 0)),
             DiskSpaceLevel::Critical
         );
     }
 
     #[test]
-    fn only_live_rows_count_as_excess() {
+    fn excess_bytes_excludes_already_deleted_rows() {
         let room = DiskBudget::new(statvfs(Path::new(".")), None);
         let mut watch = SpaceMonitor::new(Arc::new(room));
-        watch.seen = measure(2_900, 900);
-        assert_eq!(watch.excess_bytes(2_000, 300), 0, "the merge alone makes room");
-        assert_eq!(watch.excess_bytes(2_000, 2_000), 175);
-        watch.seen.free_bytes = 600;
+        watch.last_measurement = measure(2_900, 900);
+        assert_eq!(watch.bytes_to_delete(2_000, 300), 0, "the merge alone makes room");
+        assert_eq!(watch.bytes_to_delete(2_000, 2_000), 175);
+        watch.last_measurement.free_bytes = 600;
         assert_eq!(
-            watch.excess_bytes(2_000, 2_000),
+            watch.bytes_to_delete(2_000, 2_000),
             1_900,
             "the merge itself must fit"
         );
     }
 
-    /// Bytes already written by a merge are no longer free and must not be subtracted twice.
+    /// Bytes already written by a compaction are no longer free and must not be subtracted twice.
     #[test]
-    fn running_merge_is_counted_once() {
+    fn running_compaction_is_counted_once() {
         let free = Arc::new(std::sync::atomic::AtomicU64::new(10_000));
         let probed = Arc::clone(&free);
         let probe: SpaceProbe = Arc::new(move || {
@@ -452,26 +457,26 @@ mod tests {
             })
         });
         let room = Arc::new(DiskBudget::new(probe, Some(1_000)));
-        room.set_next_merge_cost(6_000);
+        room.reserve_for_next_compaction(6_000);
         let mut watch = SpaceMonitor::new(Arc::clone(&room));
         let spare = |watch: &mut SpaceMonitor| {
             assert_eq!(watch.measure(0), None);
-            watch.seen.spare_bytes()
+            watch.last_measurement.spare_bytes()
         };
         assert_eq!(spare(&mut watch), 4_000);
-        room.track_merge(6_000, || {
+        room.track_compaction(6_000, || {
             free.store(6_000, Ordering::Relaxed);
             assert_eq!(spare(&mut watch), 4_000);
-            // A new run uses space, and the next merge must read it as well.
+            // A newly flushed sorted run uses space, and the next compaction must read it as well.
             free.store(5_500, Ordering::Relaxed);
             room.record_written_bytes(500);
-            room.set_next_merge_cost(6_500);
+            room.reserve_for_next_compaction(6_500);
             assert_eq!(spare(&mut watch), 3_000);
             free.store(6_000, Ordering::Relaxed);
         });
-        assert_eq!(room.check_space_for_merge(5_500), Ok(()));
-        assert!(room.check_space_for_merge(5_501).is_err());
-        assert_eq!(room.check_space_for_run(5_750), Ok(()));
-        assert!(room.check_space_for_run(5_751).is_err());
+        assert_eq!(room.check_space_for_compaction(5_500), Ok(()));
+        assert!(room.check_space_for_compaction(5_501).is_err());
+        assert_eq!(room.check_space_for_flush(5_750), Ok(()));
+        assert!(room.check_space_for_flush(5_751).is_err());
     }
 }

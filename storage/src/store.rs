@@ -1,7 +1,7 @@
 //! Stores applied rows in fjall, the embedded key-value store (an LSM tree) that holds the state tables.
 //!
 //! ```text
-//!  commit ──▶ `gathering` ─────▶ `storing` ────────▶ run in fjall
+//!  commit ──▶ active buffer ───▶ flushing ─────────▶ run in fjall
 //!             buffer in memory   the sealed buffer   sorted table files with the rows and their applied position, synced
 //! ```
 //!
@@ -22,9 +22,9 @@
 //!    hide those of the run. Only version 0.1 wrote rows through the journal and the memtable. If fjall has recovered
 //!    such rows, it writes them into a table together with the next run.
 //! 3. *A single thread writes the runs, oldest buffer first.* Otherwise older rows could replace newer ones. There are
-//!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large merge can keep the
-//!    disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case 4. On
-//!    a small volume it waits earlier.
+//!    at most two buffers. While one is being stored, the other may grow to 64 MiB, because a large compaction can keep
+//!    the disk busy for seconds. From 16 MiB on, commits are slowed down; at 64 MiB the next one waits, except in case
+//!    4. On a small volume it waits earlier.
 //! 4. *A run is only started if there is enough disk space.* Until then its rows stay in memory and in the log. Commits
 //!    do not wait, because the entries still to be applied may free space. Memory stays bounded, because the Raft core
 //!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
@@ -47,20 +47,20 @@ use crate::database;
 use crate::dir::DataDirLock;
 use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
-use crate::internals::{self, RUNS_LISTED_MAX, Tree};
+use crate::fjall_internals::{self, RUNS_LISTED_MAX, LsmTree};
 use crate::log::IDLE_FLUSH_BYTES_MIN;
-use crate::merge::{BlockedMerge, GARBAGE_BYTES_MIN, LiveRowsSize};
+use crate::compaction::{BlockedCompaction, GARBAGE_BYTES_MIN, LiveRowsSize};
 use crate::space::{DiskBudget, InsufficientSpace};
 use crate::table::{APPLIED_POSITION_KEY, TablesContext, encode_applied_position};
 use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange, WriteBuffer, WriteBufferView};
 
 /// Size at which a write buffer is flushed. It determines the memory use, the number of entries replayed after a crash,
-/// and how often runs are merged. Rows that change several times within one buffer are stored once.
+/// and how often runs are compacted. Rows that change several times within one buffer are stored once.
 const WRITE_BUFFER_BYTES: usize = 8 << 20;
 
-/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not beyond the
-/// fraction of the free disk space set by the divisor below.
+/// While a write buffer is being flushed, the next one may grow to this multiple of the normal size, but not
+/// beyond the fraction of the free disk space set by [`FREE_SPACE_DIVISOR`].
 const FLUSH_BACKLOG_FACTOR: usize = 8;
 const FREE_SPACE_DIVISOR: u64 = 32;
 
@@ -69,85 +69,87 @@ const FREE_SPACE_DIVISOR: u64 = 32;
 const THROTTLE_THRESHOLD_BYTES: usize = 2 * WRITE_BUFFER_BYTES;
 const THROTTLED_BYTES_PER_S: f64 = 4e6;
 
-/// When disk space is low, a run must wait for the previous merge, and the write buffer may meanwhile grow to this
-/// multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are never
-/// written to disk.
+/// When disk space is low, a flush must wait for the previous compaction, and the write buffer may meanwhile grow to
+/// this multiple of the normal size. So deletions can continue, and history rows that are deleted during this time are
+/// never written to disk.
 const LOW_SPACE_FACTOR: usize = 32;
 
-/// Number of unmergeable sorted runs at which the next flush waits. It leaves a margin to [`RUNS_LISTED_MAX`].
-const UNMERGEABLE_RUNS_MAX: usize = 200;
+/// Number of sorted runs at which flushes stall while compaction is impossible. It leaves a margin to
+/// [`RUNS_LISTED_MAX`].
+const UNCOMPACTED_RUNS_MAX: usize = 200;
 
-/// Number of additional sorted runs that may be stored if their deletions make the merge fit on the disk.
+/// Number of additional sorted runs that may be stored if their deletions make the compaction fit on the disk.
 const EXTRA_DELETION_RUNS_MAX: usize = 40;
 
-/// Number of keys of a run that are sampled to estimate the size of the rows that it overwrites: under load, and
-/// (below) on an idle node.
+/// Number of keys sampled from a flush under load, to estimate the size of the rows that it overwrites.
 const KEY_SAMPLES_UNDER_LOAD: usize = 32;
 const KEY_SAMPLES_WHEN_IDLE: usize = 2_048;
 
 /// A node with continuous writes counts as idle if no write buffer has filled up for this long.
 const IDLE_THRESHOLD: Duration = Duration::from_secs(60);
 
-/// Retry delay after a run has filled the volume.
+/// Retry delay after a flush has failed because the disk is full.
 const DISK_FULL_RETRY_DELAY: Duration = Duration::from_secs(1);
 
-/// Polling interval of a waiting thread.
+/// Polling interval of a thread that waits for a flush or a compaction.
 const STORE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
 /// Interval at which a waiting thread rechecks the disk space.
 const SPACE_POLL_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The database of the state, and the rows still to be stored in it.
+/// The fjall database of the state tables, with its write buffers.
 pub(crate) struct Store {
-    pub(crate) tree: Tree,
-    pub(crate) folder: PathBuf,
+    pub(crate) tree: LsmTree,
+    pub(crate) dir: PathBuf,
     pub(crate) faults: Faults,
-    layers: Mutex<BufferState>,
-    /// Notified when a write buffer was sealed or flushed, when there may be something to merge, or when the threads
+    buffers: Mutex<BufferState>,
+    /// Notified when a write buffer was sealed or flushed, when there may be something to compact, or when the threads
     /// must stop.
     changed: Condvar,
-    /// Held while a run is written. No merge starts meanwhile, so the tables of a failed run can be distinguished from
-    /// all others.
+    /// Held while a write buffer is flushed. No compaction starts meanwhile, so the tables of a failed flush can be
+    /// distinguished from all others.
     writing_run: Mutex<()>,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) verifier: Verifier,
-    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full merge.
+    /// Estimated size of the stored rows that this process has deleted or overwritten since the last full compaction.
     pub(crate) garbage_bytes: AtomicU64,
-    /// Sum of the sizes of the largest row of each run that this process has stored since the last full merge.
+    /// Sum of the sizes of the largest row of each sorted run that this process has stored since the last full
+    /// compaction.
     pub(crate) largest_rows_bytes: AtomicU64,
     /// Keeps the data directory locked as long as the store can be written.
     _lock: Arc<DataDirLock>,
 }
 
-/// Rows that are newer than those in fjall.
+/// State of the write buffers, which hold rows that are not flushed to fjall yet.
 struct BufferState {
-    /// The applied position, including the buffered rows.
+    /// The applied log position, including the buffered rows.
     applied: LogBase,
-    gathering: Arc<WriteBuffer>,
+    active: Arc<WriteBuffer>,
     /// Fill level of the active write buffer ([`WriteBuffer::put`]).
-    gathered_bytes: usize,
-    /// The sealed write buffer that is being flushed, with its applied position.
-    storing: Option<(Arc<WriteBuffer>, LogBase)>,
-    /// The applied position stored in fjall.
+    active_bytes: usize,
+    /// The sealed write buffer that is being flushed, with its applied log position.
+    flushing: Option<(Arc<WriteBuffer>, LogBase)>,
+    /// The applied log position stored in fjall.
     stored: LogBase,
     /// The position up to which the rows are durable. (0, 0) until rows are first stored or synced after startup,
     /// because the page cache does not prove that earlier data is on disk.
     durable: LogBase,
     /// Set if there is not enough disk space for the sealed write buffer.
-    held: Option<InsufficientSpace>,
+    flush_blocked: Option<InsufficientSpace>,
     /// Whether the node is idle. False after startup and after a write buffer has filled up, until writes next pause.
-    is_quiet: bool,
-    /// When `is_quiet` last became false.
+    is_idle: bool,
+    /// When the node last stopped being idle.
     busy_at: Instant,
-    /// Set when writes have paused, until the thread has decided whether the write buffer is worth flushing.
-    must_rest: bool,
-    /// Set if there is a new run, or space has become low.
-    has_merge_work: bool,
-    /// Set if there is not enough disk space for the next merge.
-    stuck: Option<BlockedMerge>,
+    /// Set when writes have paused, until the flush thread has decided whether the write buffer is worth
+    /// flushing.
+    idle_flush_requested: bool,
+    /// Set if a new sorted run was flushed, or disk space has become low.
+    has_compaction_work: bool,
+    /// Set if there is not enough disk space for the next compaction.
+    blocked_compaction: Option<BlockedCompaction>,
     /// The latest size of the live rows, measured while disk space was low.
     live: Option<LiveRowsSize>,
-    /// Lowest number of the tables that a failed run or merge may have left behind.
+    /// Lowest SST file number that a failed flush or compaction may have left behind.
     unfinished_from: Option<u64>,
     failure: Option<Failure>,
     closing: bool,
@@ -161,36 +163,36 @@ struct Failure {
 
 /// A consistent view of the buffered rows, which readers search before fjall.
 pub(crate) struct BufferedView {
-    pub(crate) gathering: WriteBufferView,
-    pub(crate) storing: Option<Arc<WriteBuffer>>,
+    pub(crate) active: WriteBufferView,
+    pub(crate) flushing: Option<Arc<WriteBuffer>>,
     pub(crate) applied: LogBase,
 }
 
 impl BufferedView {
     /// The buffered change of a key: `None` for no change, `Some(None)` for a deleted row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        let older = || self.storing.as_ref()?.get(key);
-        self.gathering.get(key).or_else(older)
+        let older = || self.flushing.as_ref()?.get(key);
+        self.active.get(key).or_else(older)
     }
 
     /// Size of the buffered rows.
     pub(crate) fn bytes(&self) -> u64 {
-        let older = self.storing.as_ref().map_or(0, |gather| gather.bytes());
-        (self.gathering.bytes() + older) as u64
+        let older = self.flushing.as_ref().map_or(0, |gather| gather.bytes());
+        (self.active.bytes() + older) as u64
     }
 
     /// Buffered changes of the keys in a range, in ascending order.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        let older = self.storing.as_ref();
+        let older = self.flushing.as_ref();
         crate::write_buffer::merge_changes(
-            self.gathering.changes_in_range(range),
+            self.active.changes_in_range(range),
             older.map_or_else(Vec::new, |gather| gather.changes_in_range(range)),
         )
     }
 }
 
-/// The store with its threads. Dropping it stops them after the current run and merge, and after any due merge of large
-/// rows. Rows that are not stored yet are restored from the log.
+/// The store with its threads. Dropping it stops them after the current flush and compaction, and after any due
+/// compaction of large rows. Rows that are not stored yet are restored from the log.
 pub(crate) struct RunningStore {
     pub(crate) store: Arc<Store>,
     threads: Vec<JoinHandle<()>>,
@@ -202,9 +204,9 @@ impl RunningStore {
             store: Arc::new(store),
             threads: Vec::new(),
         };
-        stored.store.report_next_merge_cost();
+        stored.store.report_next_compaction_size();
         stored.spawn("state-writer", Store::flush_write_buffers)?;
-        stored.spawn("state-merger", Store::merge_runs)?;
+        stored.spawn("state-merger", Store::run_compaction_loop)?;
         Ok(stored)
     }
 
@@ -216,9 +218,9 @@ impl RunningStore {
         let store = Arc::clone(&self.store);
         let thread = std::thread::Builder::new()
             .name(name.into())
-            .spawn(move || store.run(work));
+            .spawn(move || store.run_worker(work));
         let thread = thread.map_err(|source| {
-            StorageError::file("cannot start the writer thread for", &self.store.folder, source)
+            StorageError::file("cannot start a background thread for the state directory", &self.store.dir, source)
         })?;
         self.threads.push(thread);
         Ok(())
@@ -237,31 +239,31 @@ impl Drop for RunningStore {
 }
 
 impl Store {
-    pub(crate) fn new(tree: Tree, applied: LogBase, context: &TablesContext) -> Store {
+    pub(crate) fn new(tree: LsmTree, applied: LogBase, context: &TablesContext) -> Store {
         // Rows that fjall has recovered from its journal count as not stored, so that the first sync writes them into a
         // table. After a failed sync of the previous process, syncing the journal would prove nothing.
-        let has_journal_rows = internals::memtables_bytes(&tree.db) > 0;
+        let has_journal_rows = fjall_internals::memtables_bytes(&tree.db) > 0;
         Store {
             tree,
-            folder: context.paths.state(),
+            dir: context.paths.state_dir(),
             faults: context.faults.clone(),
-            layers: Mutex::new(BufferState {
+            buffers: Mutex::new(BufferState {
                 applied,
-                gathering: Arc::default(),
-                gathered_bytes: 0,
-                storing: None,
+                active: Arc::default(),
+                active_bytes: 0,
+                flushing: None,
                 stored: if has_journal_rows {
                     LogBase::default()
                 } else {
                     applied
                 },
                 durable: LogBase::default(),
-                held: None,
-                is_quiet: false,
+                flush_blocked: None,
+                is_idle: false,
                 busy_at: Instant::now(),
-                must_rest: false,
-                has_merge_work: false,
-                stuck: None,
+                idle_flush_requested: false,
+                has_compaction_work: false,
+                blocked_compaction: None,
                 live: None,
                 unfinished_from: None,
                 failure: None,
@@ -269,7 +271,7 @@ impl Store {
             }),
             changed: Condvar::new(),
             writing_run: Mutex::new(()),
-            room: Arc::clone(&context.room),
+            disk_budget: Arc::clone(&context.disk_budget),
             verifier: Verifier::new(context.paths.clone()),
             garbage_bytes: AtomicU64::new(0),
             largest_rows_bytes: AtomicU64::new(0),
@@ -278,14 +280,14 @@ impl Store {
     }
 
     fn lock_buffers(&self) -> MutexGuard<'_, BufferState> {
-        self.layers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.buffers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn wait<'a>(&self, layers: MutexGuard<'a, BufferState>) -> MutexGuard<'a, BufferState> {
         self.changed.wait(layers).unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The applied position, including buffered rows.
+    /// The applied log position, including buffered rows.
     pub(crate) fn applied_position(&self) -> LogBase {
         self.lock_buffers().applied
     }
@@ -295,29 +297,29 @@ impl Store {
         self.lock_buffers().durable
     }
 
-    /// The last log entry whose rows are stored.
-    pub(crate) fn stored_index(&self) -> Index {
+    /// Index of the last log entry whose rows are flushed.
+    pub(crate) fn flushed_index(&self) -> Index {
         self.lock_buffers().stored.id.index
     }
 
-    /// A consistent view of the buffered rows with their applied position, and of the stored rows.
+    /// A consistent view of the buffered rows with their applied log position, and of the stored rows.
     pub(crate) fn view(&self) -> (BufferedView, Snapshot) {
         let layers = self.lock_buffers();
         let gathered = BufferedView {
-            gathering: layers.gathering.view(),
-            storing: layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather)),
+            active: layers.active.view(),
+            flushing: layers.flushing.as_ref().map(|(gather, _)| Arc::clone(gather)),
             applied: layers.applied,
         };
-        // A run may complete concurrently, but its rows are still in `storing`. A later run cannot complete, because
-        // sealing its write buffer requires this lock.
+        // A flush may complete concurrently, but the view still has its rows in the sealed buffer. A later
+        // flush cannot complete, because sealing its write buffer requires this lock.
         (gathered, self.tree.snapshot())
     }
 
     /// The currently buffered change of a key.
     pub(crate) fn buffered_change(&self, key: &[u8]) -> Option<Option<Bytes>> {
         let layers = self.lock_buffers();
-        let gathering = Arc::clone(&layers.gathering);
-        let storing = layers.storing.as_ref().map(|(gather, _)| Arc::clone(gather));
+        let gathering = Arc::clone(&layers.active);
+        let storing = layers.flushing.as_ref().map(|(gather, _)| Arc::clone(gather));
         drop(layers);
         gathering.get(key).or_else(|| storing?.get(key))
     }
@@ -337,7 +339,7 @@ impl Store {
         if layers.is_flush_lagging() {
             layers = self.throttle_commit(layers, &changes);
         }
-        layers.check()?;
+        layers.check_not_failed()?;
         let applied = layers.applied;
         assert!(
             point.id.index > applied.id.index,
@@ -346,17 +348,18 @@ impl Store {
             applied.id.index
         );
         assert!(point.id.term >= applied.id.term, "the term decreased");
-        layers.gathered_bytes = layers.gathering.put(changes);
+        layers.active_bytes = layers.active.put(changes);
         layers.applied = point;
-        if layers.gathered_bytes >= WRITE_BUFFER_BYTES && layers.storing.is_none() {
-            (layers.is_quiet, layers.busy_at) = (false, Instant::now());
+        if layers.active_bytes >= WRITE_BUFFER_BYTES && layers.flushing.is_none() {
+            (layers.is_idle, layers.busy_at) = (false, Instant::now());
             layers.seal();
             self.changed.notify_all();
         }
         Ok(())
     }
 
-    /// Waits as long as these changes take at [`THROTTLED_BYTES_PER_S`], or until the previous write buffer is flushed.
+    /// Throttles a commit to [`THROTTLED_BYTES_PER_S`]. Returns early once the previous write buffer is
+    /// flushed.
     fn throttle_commit<'a>(
         &self,
         layers: MutexGuard<'a, BufferState>,
@@ -371,32 +374,32 @@ impl Store {
 
     /// Maximum size of the active write buffer while the previous one is being flushed.
     fn buffered_bytes_max(&self) -> usize {
-        if self.room.is_low_on_space() {
+        if self.disk_budget.is_low_on_space() {
             WRITE_BUFFER_BYTES * LOW_SPACE_FACTOR
         } else {
-            let part =
-                usize::try_from(self.room.last_free_bytes() / FREE_SPACE_DIVISOR).unwrap_or(usize::MAX);
+            let part = usize::try_from(self.disk_budget.last_free_bytes() / FREE_SPACE_DIVISOR)
+                .unwrap_or(usize::MAX);
             part.clamp(WRITE_BUFFER_BYTES, WRITE_BUFFER_BYTES * FLUSH_BACKLOG_FACTOR)
         }
     }
 
     /// Flushes all buffered rows and waits until they are durable.
     ///
-    /// [`StorageError::NoRoom`] is not fatal. The rows are in the log, and are flushed when there is enough space.
+    /// [`StorageError::InsufficientSpace`] is not fatal. The rows are in the log, and are flushed when there is enough space.
     pub(crate) fn sync(&self) -> Result<LogBase, StorageError> {
         self.check_failpoint(FailPoint::StateSync)?;
         let mut layers = self.lock_buffers();
         let target = layers.applied;
         loop {
-            layers.check()?;
+            layers.check_not_failed()?;
             if layers.stored.id.index >= target.id.index {
                 layers.durable = layers.stored;
                 return Ok(target);
             }
-            if let Some(no_room) = layers.held {
-                return Err(StorageError::NoRoom(no_room));
+            if let Some(no_room) = layers.flush_blocked {
+                return Err(StorageError::InsufficientSpace(no_room));
             }
-            if layers.storing.is_none() {
+            if layers.flushing.is_none() {
                 layers.seal();
                 self.changed.notify_all();
             }
@@ -408,26 +411,26 @@ impl Store {
     pub(crate) fn on_snapshot_installed(&self, point: LogBase) {
         let mut layers = self.lock_buffers();
         assert!(
-            layers.storing.is_none(),
+            layers.flushing.is_none(),
             "flush in progress during a snapshot install"
         );
         (layers.applied, layers.stored, layers.durable) = (point, point, point);
         drop(layers);
-        self.wake_merges();
+        self.wake_compaction_thread();
     }
 
     /// Frees memory and the space of deleted rows when the node is idle. Does not block.
     pub(crate) fn flush_when_idle(&self) {
         let mut layers = self.lock_buffers();
-        (layers.is_quiet, layers.must_rest) = (true, true);
+        (layers.is_idle, layers.idle_flush_requested) = (true, true);
         self.changed.notify_all();
     }
 
-    /// Flushes the buffered rows when disk space is low, so that merging them can free the space of deleted rows. Does
-    /// not block.
+    /// Flushes the buffered rows when disk space is low, so that compacting them can free the space of deleted rows.
+    /// Does not block.
     pub(crate) fn flush_to_free_space(&self) -> Result<(), StorageError> {
-        // Runs that cannot be merged would only pile up.
-        if self.lock_buffers().stuck.is_none() && !self.verifier.is_state_damaged() {
+        // Skip the flush if compaction is impossible, because sorted runs would only accumulate.
+        if self.lock_buffers().blocked_compaction.is_none() && !self.verifier.is_state_damaged() {
             self.seal_buffer_if_large_enough(1)?;
         }
         Ok(())
@@ -435,9 +438,9 @@ impl Store {
 
     pub(crate) fn seal_buffer_if_large_enough(&self, bytes_min: u64) -> Result<(), StorageError> {
         let mut layers = self.lock_buffers();
-        layers.check()?;
-        if layers.storing.is_none() && layers.gathered_bytes as u64 >= bytes_min {
-            layers.is_quiet = true;
+        layers.check_not_failed()?;
+        if layers.flushing.is_none() && layers.active_bytes as u64 >= bytes_min {
+            layers.is_idle = true;
             layers.seal();
             self.changed.notify_all();
         }
@@ -446,21 +449,21 @@ impl Store {
 
     /// Returns whether a flush is waiting for disk space.
     pub(crate) fn is_waiting_for_space(&self) -> bool {
-        self.lock_buffers().held.is_some()
+        self.lock_buffers().flush_blocked.is_some()
     }
 
     pub(crate) fn is_idle(&self) -> bool {
         let layers = self.lock_buffers();
-        layers.is_quiet || layers.busy_at.elapsed() >= IDLE_THRESHOLD
+        layers.is_idle || layers.busy_at.elapsed() >= IDLE_THRESHOLD
     }
 
     pub(crate) fn is_closing(&self) -> bool {
         self.lock_buffers().closing
     }
 
-    /// Records whether the next merge is blocked. Returns whether it was blocked before.
-    pub(crate) fn set_blocked_merge(&self, stuck: Option<BlockedMerge>) -> bool {
-        std::mem::replace(&mut self.lock_buffers().stuck, stuck).is_some()
+    /// Records whether the next compaction is blocked. Returns whether it was blocked before.
+    pub(crate) fn set_compaction_blocked(&self, stuck: Option<BlockedCompaction>) -> bool {
+        std::mem::replace(&mut self.lock_buffers().blocked_compaction, stuck).is_some()
     }
 
     pub(crate) fn set_live_rows_size(&self, live: LiveRowsSize) {
@@ -470,29 +473,29 @@ impl Store {
     /// The size of the live rows; `None` if it has not been measured since space became low.
     pub(crate) fn live_rows_size(&self) -> Option<LiveRowsSize> {
         let mut layers = self.lock_buffers();
-        layers.live = layers.live.filter(|_| self.room.is_low_on_space());
+        layers.live = layers.live.filter(|_| self.disk_budget.is_low_on_space());
         layers.live
     }
 
-    fn wake_merges(&self) {
-        self.report_next_merge_cost();
-        self.lock_buffers().has_merge_work = true;
+    fn wake_compaction_thread(&self) {
+        self.report_next_compaction_size();
+        self.lock_buffers().has_compaction_work = true;
         self.changed.notify_all();
     }
 
-    /// Waits until there may be something to merge, or until the timeout. Returns false when the thread must stop.
-    pub(crate) fn await_merge_work(&self, timeout: Duration) -> bool {
-        let idle = |layers: &mut BufferState| !layers.has_merge_work && !layers.closing;
+    /// Waits until there may be something to compact, or until the timeout. Returns false when the thread must stop.
+    pub(crate) fn await_compaction_work(&self, timeout: Duration) -> bool {
+        let idle = |layers: &mut BufferState| !layers.has_compaction_work && !layers.closing;
         let waited = self
             .changed
             .wait_timeout_while(self.lock_buffers(), timeout, idle);
         let mut layers = waited.unwrap_or_else(PoisonError::into_inner).0;
-        layers.has_merge_work = false;
+        layers.has_compaction_work = false;
         !layers.closing
     }
 
     /// Sleeps for `time`, or until the threads must stop.
-    pub(crate) fn pause(&self, time: Duration) {
+    pub(crate) fn sleep_unless_closing(&self, time: Duration) {
         drop(
             self.changed
                 .wait_timeout_while(self.lock_buffers(), time, |layers| !layers.closing),
@@ -502,20 +505,20 @@ impl Store {
     /// Size of the buffered rows that will be written to a table.
     pub(crate) fn pending_bytes(&self) -> u64 {
         let layers = self.lock_buffers();
-        let storing = layers.storing.as_ref().map_or(0, |(gather, _)| gather.bytes());
-        (layers.gathering.bytes() + storing) as u64
+        let storing = layers.flushing.as_ref().map_or(0, |(gather, _)| gather.bytes());
+        (layers.active.bytes() + storing) as u64
     }
 
     /// Returns an error if a flush has failed, so that the failure is noticed even without new commits.
-    pub(crate) fn check(&self) -> Result<(), StorageError> {
-        self.lock_buffers().check()
+    pub(crate) fn check_not_failed(&self) -> Result<(), StorageError> {
+        self.lock_buffers().check_not_failed()
     }
 
     /// Runs the body of a thread. A panic is reported like a failed write. Otherwise commits could wait forever for a
     /// thread that no longer exists.
-    fn run(&self, work: fn(&Store) -> Result<(), StorageError>) {
+    fn run_worker(&self, work: fn(&Store) -> Result<(), StorageError>) {
         let result = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| work(self)))
-            .unwrap_or_else(|_| Err(StorageError::Panicked("failed to flush the state".into())));
+            .unwrap_or_else(|_| Err(StorageError::Panicked("a flush or compaction thread of the state tables panicked".into())));
         if let Err(error) = result {
             let mut layers = self.lock_buffers();
             // The first failure is kept, because it is the cause of later ones.
@@ -528,17 +531,17 @@ impl Store {
     fn flush_write_buffers(&self) -> Result<(), StorageError> {
         loop {
             let mut layers = self.lock_buffers();
-            while layers.storing.is_none() && !layers.must_rest && !layers.closing {
+            while layers.flushing.is_none() && !layers.idle_flush_requested && !layers.closing {
                 layers = self.wait(layers);
             }
             if layers.closing {
                 return Ok(());
             }
-            let Some((gather, point)) = layers.storing.clone() else {
-                layers.must_rest = false;
-                let gathering = Arc::clone(&layers.gathering);
+            let Some((gather, point)) = layers.flushing.clone() else {
+                layers.idle_flush_requested = false;
+                let gathering = Arc::clone(&layers.active);
                 drop(layers);
-                let frees_space = self.replaced_bytes(&gathering) >= GARBAGE_BYTES_MIN;
+                let frees_space = self.estimate_overwritten_bytes(&gathering) >= GARBAGE_BYTES_MIN;
                 if !self.verifier.is_state_damaged() {
                     self.seal_buffer_if_large_enough(if frees_space { 1 } else { IDLE_FLUSH_BYTES_MIN })?;
                 }
@@ -546,7 +549,7 @@ impl Store {
             };
             drop(layers);
             if self.wait_for_disk_space(&gather) {
-                self.flush_buffer_as_run(&gather, point)?;
+                self.flush_buffer_to_sst(&gather, point)?;
             }
         }
     }
@@ -557,31 +560,31 @@ impl Store {
         let bytes = gather.bytes() as u64;
         loop {
             let (levels, is_damaged) = (self.tree.levels(), self.verifier.is_state_damaged());
-            let mut room = self.room.check_space_for_run(bytes);
-            if room.is_err() && self.room.is_merging() {
-                // The merge will free space when it finishes.
+            let mut room = self.disk_budget.check_space_for_flush(bytes);
+            if room.is_err() && self.disk_budget.is_compacting() {
+                // The compaction will free space when it finishes.
                 std::thread::sleep(STORE_POLL_INTERVAL);
                 continue;
             }
             let mut layers = self.lock_buffers();
             if layers.closing || layers.failure.is_some() {
                 drop(layers);
-                self.pause(SPACE_POLL_INTERVAL);
+                self.sleep_unless_closing(SPACE_POLL_INTERVAL);
                 return false;
             }
-            let removals_help = layers.stuck.is_some_and(|stuck| stuck.removals_help);
-            let can_merge = layers.stuck.is_none() && !is_damaged;
+            let removals_help = layers.blocked_compaction.is_some_and(|stuck| stuck.removals_help);
+            let can_merge = layers.blocked_compaction.is_none() && !is_damaged;
             if !can_merge
-                && levels.runs >= UNMERGEABLE_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
+                && levels.runs >= UNCOMPACTED_RUNS_MAX + usize::from(removals_help) * EXTRA_DELETION_RUNS_MAX
             {
                 room = Err(layers
-                    .stuck
-                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.no_room));
+                    .blocked_compaction
+                    .map_or(InsufficientSpace::disk_full(bytes), |stuck| stuck.shortage));
             }
-            // When disk space is low, each run is merged before the next one is written. Otherwise the runs could use up
-            // the space for their merge.
-            let must_merge =
-                can_merge && (levels.is_merge_overdue() || (self.room.is_low_on_space() && levels.runs > 0));
+            // When disk space is low, each sorted run is compacted before the next one is written. Otherwise the runs
+            // could use up the space for their compaction.
+            let must_merge = can_merge
+                && (levels.is_compaction_overdue() || (self.disk_budget.is_low_on_space() && levels.runs > 0));
             let must_wait = must_merge || layers.unfinished_from.is_some();
             self.set_waiting_for_space(&mut layers, room.err());
             drop(layers);
@@ -598,56 +601,56 @@ impl Store {
 
     /// Records whether the sealed write buffer must wait for disk space.
     fn set_waiting_for_space(&self, layers: &mut BufferState, no_room: Option<InsufficientSpace>) {
-        let was_held = std::mem::replace(&mut layers.held, no_room).is_some();
+        let was_held = std::mem::replace(&mut layers.flush_blocked, no_room).is_some();
         if was_held == no_room.is_some() {
             return;
         }
         self.changed.notify_all();
         if let Some(no_room) = no_room {
-            let why = match self.verifier.is_state_damaged() {
+            let reason = match self.verifier.is_state_damaged() {
                 true => "corrupt tables cannot be compacted".to_owned(),
                 false => no_room.to_string(),
             };
             tracing::warn!(
-                folder = %self.folder.display(),
-                "cannot flush applied writes to the state tables; they remain in memory and in the log: {why}"
+                folder = %self.dir.display(),
+                "cannot flush applied writes to the state tables; they remain in memory and in the log: {reason}"
             );
         }
     }
 
-    /// Writes the rows and the applied position as one run. If the volume fills meanwhile, the write buffer stays
-    /// sealed.
-    fn flush_buffer_as_run(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
+    /// Writes the rows and the applied log position as one sorted run. If the volume fills meanwhile, the write buffer
+    /// stays sealed.
+    fn flush_buffer_to_sst(&self, gather: &WriteBuffer, point: LogBase) -> Result<(), StorageError> {
         self.check_failpoint(FailPoint::StateCommit)?;
-        let (bytes, replaced_bytes) = (gather.bytes() as u64, self.replaced_bytes(gather));
+        let (bytes, replaced_bytes) = (gather.bytes() as u64, self.estimate_overwritten_bytes(gather));
         let mut largest_bytes = 0;
         let rows = gather.all_changes().inspect(|(_, value)| {
             largest_bytes = value.as_ref().map_or(0, Bytes::len).max(largest_bytes);
         });
-        match self.write_run(point, bytes, rows.map(Ok)) {
-            Err(StorageError::NoRoom(no_room)) => {
+        match self.write_sorted_run(point, bytes, rows.map(Ok)) {
+            Err(StorageError::InsufficientSpace(no_room)) => {
                 self.set_waiting_for_space(&mut self.lock_buffers(), Some(no_room));
-                self.pause(DISK_FULL_RETRY_DELAY);
+                self.sleep_unless_closing(DISK_FULL_RETRY_DELAY);
                 return Ok(());
             }
             written => written?,
         }
         self.check_failpoint(FailPoint::StateStored)?;
-        self.room.record_written_bytes(bytes);
+        self.disk_budget.record_written_bytes(bytes);
         self.garbage_bytes.fetch_add(replaced_bytes, Relaxed);
         self.largest_rows_bytes.fetch_add(largest_bytes as u64, Relaxed);
-        // Cleared last: nothing else may write to fjall while a write buffer is being flushed, and an installation
-        // waits until this is `None`.
+        // `flushing` is cleared last: nothing else may write to fjall while a write buffer is being flushed, and a
+        // snapshot installation waits until this is `None`.
         let mut layers = self.lock_buffers();
-        layers.storing = None;
+        layers.flushing = None;
         (layers.stored, layers.durable) = (point, point);
         drop(layers);
-        self.wake_merges();
+        self.wake_compaction_thread();
         Ok(())
     }
 
     /// Estimates the size of the stored rows that a write buffer deletes or overwrites, from a sample of its keys.
-    fn replaced_bytes(&self, gather: &WriteBuffer) -> u64 {
+    fn estimate_overwritten_bytes(&self, gather: &WriteBuffer) -> u64 {
         let (keys, count) = gather.sample_keys(if self.is_idle() {
             KEY_SAMPLES_WHEN_IDLE
         } else {
@@ -656,7 +659,8 @@ impl Store {
         let stored_bytes = |key: &Bytes| match self.tree.keyspace.size_of(key) {
             Ok(size) => size.map_or(0, |size| u64::from(size) + key.len() as u64),
             Err(_) => {
-                // Skip this row in the estimate. The verifier diagnoses and reports the problem.
+                // Omit the unreadable row from the size estimate. The background checksum verifier diagnoses and
+                // reports the problem.
                 self.verifier.request_urgent_pass();
                 0
             }
@@ -664,23 +668,23 @@ impl Store {
         keys.iter().map(stored_bytes).sum::<u64>() * count as u64 / keys.len().max(1) as u64
     }
 
-    /// Atomically applies these ascending changes of about `bytes`, and sets the applied position to `point`. They are
-    /// durable when this returns. After [`StorageError::NoRoom`], nothing has changed.
-    pub(crate) fn write_run(
+    /// Atomically applies these ascending changes of about `bytes`, and sets the applied log position to `point`. They
+    /// are durable when this returns. After [`StorageError::InsufficientSpace`], nothing has changed.
+    pub(crate) fn write_sorted_run(
         &self,
         point: LogBase,
         bytes: u64,
         changes: impl Iterator<Item = Result<RowChange, StorageError>>,
     ) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
-        // Rows from the journal become a run as well.
+        // Count two new sorted runs, because rows recovered from the fjall journal file are flushed as a separate run.
         if self.tree.levels().runs + 2 > RUNS_LISTED_MAX || self.lock_buffers().unfinished_from.is_some() {
             return Err(InsufficientSpace::disk_full(bytes).into());
         }
         let error = |source| self.convert_error(source);
         self.write_tables(bytes, || {
             let mut run = self.tree.keyspace.start_ingestion().map_err(error)?;
-            // Written first, because it belongs to table 0 and keys must ascend.
+            // The applied log position is written first, because it belongs to table 0 and keys must ascend.
             run.write(APPLIED_POSITION_KEY, encode_applied_position(point))
                 .map_err(error)?;
             for change in changes {
@@ -696,8 +700,8 @@ impl Store {
         })
     }
 
-    /// Performs a flush or a merge of about `bytes`. If it fails, its files are left for [`Store::remove_unfinished_tables`],
-    /// and a full volume is reported as [`StorageError::NoRoom`].
+    /// Performs a flush or a compaction of about `bytes`. If it fails, its files are left for
+    /// [`Store::remove_unfinished_tables`], and a full volume is reported as [`StorageError::InsufficientSpace`].
     pub(crate) fn write_tables(
         &self,
         bytes: u64,
@@ -708,16 +712,16 @@ impl Store {
         let mut layers = self.lock_buffers();
         layers.unfinished_from = Some(first.min(layers.unfinished_from.unwrap_or(first)));
         drop(layers);
-        self.wake_merges();
+        self.wake_compaction_thread();
         if !error.is_disk_full() {
             return Err(error);
         }
-        self.room.record_disk_full();
+        self.disk_budget.record_disk_full();
         Err(InsufficientSpace::disk_full(bytes).into())
     }
 
-    /// Waits for the run that is being written, and deletes the files left by failed runs and merges. Only called by
-    /// the merge thread, before each merge.
+    /// Waits for the current flush, and deletes the files left by failed flushes and compactions. Only called by the
+    /// compaction thread, before each compaction.
     pub(crate) fn remove_unfinished_tables(&self) -> Result<(), StorageError> {
         let _writing = self.writing_run.lock().unwrap_or_else(PoisonError::into_inner);
         let Some(first) = self.lock_buffers().unfinished_from else {
@@ -738,13 +742,13 @@ impl Store {
     pub(crate) fn check_failpoint(&self, point: FailPoint) -> Result<(), StorageError> {
         self.faults
             .check_failpoint(point)
-            .map_err(|source| StorageError::file("cannot write", &self.folder, source))
+            .map_err(|source| StorageError::file("cannot write", &self.dir, source))
     }
 
     /// Converts the error of a failed read or write. Unless the volume is full, also triggers the verifier to check for
     /// corruption.
     pub(crate) fn convert_error(&self, source: fjall::Error) -> StorageError {
-        let error = StorageError::state(&self.folder, source);
+        let error = StorageError::state(&self.dir, source);
         if !error.is_disk_full() {
             self.verifier.request_urgent_pass();
         }
@@ -755,31 +759,33 @@ impl Store {
 impl BufferState {
     /// Seals the active write buffer so that it will be flushed. No other flush may be in progress.
     fn seal(&mut self) {
-        assert!(self.storing.is_none(), "a write buffer is already being flushed");
+        assert!(self.flushing.is_none(), "a write buffer is already being flushed");
         // When idle, free the memory. Under load, preallocate the next write buffer, so that it need not grow
         // incrementally.
-        let next = if self.is_quiet {
+        let next = if self.is_idle {
             WriteBuffer::default()
         } else {
-            self.gathering.empty_successor()
+            self.active.empty_with_same_capacity()
         };
-        let gather = std::mem::replace(&mut self.gathering, Arc::new(next));
-        self.gathered_bytes = 0;
-        self.storing = Some((gather, self.applied));
+        let gather = std::mem::replace(&mut self.active, Arc::new(next));
+        self.active_bytes = 0;
+        self.flushing = Some((gather, self.applied));
     }
 
     /// Returns whether the next commit must wait for the current flush. It does not wait if the flush is delayed by a
     /// lack of disk space.
     fn must_wait_for_flush(&self, gathered_max: usize) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= gathered_max && self.held.is_none()
+        self.flushing.is_some() && self.active_bytes >= gathered_max && self.flush_blocked.is_none()
     }
 
     /// Returns whether flushing lags behind the commits.
     fn is_flush_lagging(&self) -> bool {
-        self.storing.is_some() && self.gathered_bytes >= THROTTLE_THRESHOLD_BYTES && self.held.is_none()
+        self.flushing.is_some()
+            && self.active_bytes >= THROTTLE_THRESHOLD_BYTES
+            && self.flush_blocked.is_none()
     }
 
-    fn check(&mut self) -> Result<(), StorageError> {
+    fn check_not_failed(&mut self) -> Result<(), StorageError> {
         match &mut self.failure {
             None => Ok(()),
             Some(failure) => Err(failure.error.take().unwrap_or(StorageError::Poisoned)),

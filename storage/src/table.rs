@@ -20,15 +20,15 @@ use crate::codec::FieldReader;
 use crate::dir::{self, DataDirLock, Paths};
 use crate::error::StorageError;
 use crate::fault::Faults;
+use crate::fjall_internals::LsmTree;
 use crate::hard_state::{append_crc, decode_log_base, encode_log_base, verify_and_strip_crc};
-use crate::internals::Tree;
 use crate::space::DiskBudget;
 use crate::store::{BufferedView, RunningStore, Store};
 use crate::verify::Verifier;
 use crate::write_buffer::{KeyRange, RowChange};
 use crate::{database, journal};
 
-/// Timeout for removing the journals of version 0.1. If it expires, a later startup removes them.
+/// Timeout for removing the fjall journal files of version 0.1. If it expires, a later startup removes them.
 const JOURNAL_REMOVAL_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Size of a block in a table. Rows are mostly written, and scanned at startup; they are rarely read individually.
@@ -40,15 +40,15 @@ const CACHE_BYTES_PER_CORE: u64 = 1 << 20;
 const CACHE_BYTES_MIN: u64 = 4 << 20;
 const CACHE_BYTES_MAX: u64 = 64 << 20;
 
-/// Maximum length of a row's key. fjall's limit is 65,535 including the table's byte.
+/// Maximum length of a row's key. fjall's limit is 65,535 including the one-byte table prefix.
 pub const KEY_BYTES_MAX: usize = 60_000;
 
 /// A table, identified by the first byte of its rows' keys.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Table(pub u8);
 
-/// The table of this crate's internal rows: the applied position, and the marker of an unfinished installation. Not
-/// accessible to callers, and not part of snapshots.
+/// The table of this crate's internal rows: the applied log position, and the marker of an unfinished snapshot
+/// installation. Not accessible to callers, and not part of snapshots.
 const INTERNAL_TABLE: Table = Table(0);
 pub(crate) const APPLIED_POSITION_KEY: [u8; 2] = [0, b'a'];
 pub(crate) const INSTALL_MARKER_KEY: [u8; 2] = [0, b'i'];
@@ -56,7 +56,7 @@ pub(crate) const INSTALL_MARKER_KEY: [u8; 2] = [0, b'i'];
 /// Resources that the tables share with the rest of an open data directory.
 pub(crate) struct TablesContext {
     pub(crate) paths: Paths,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) faults: Faults,
     pub(crate) lock: Arc<DataDirLock>,
 }
@@ -67,11 +67,11 @@ pub(crate) struct TablesContext {
 pub struct Tables(Arc<RunningStore>);
 
 impl Tables {
-    /// Opens or creates the tables. The scanner must have checked the directory first.
+    /// Opens or creates the tables. The fjall journal scanner must have checked the directory first.
     ///
-    /// Returns `Ok(None)` if the record of the applied position is corrupt.
+    /// Returns `Ok(None)` if the record of the applied log position is corrupt.
     pub(crate) fn open(context: &TablesContext) -> Result<Option<Tables>, StorageError> {
-        let dir = context.paths.state();
+        let dir = context.paths.state_dir();
         let error = |source| StorageError::state(&dir, source);
         let journals = dir::list(&dir)?
             .into_iter()
@@ -97,7 +97,7 @@ impl Tables {
             None if data.get(INSTALL_MARKER_KEY).map_err(error)?.is_some() => LogBase::default(),
             None => return Ok(None),
         };
-        let store = Store::new(Tree::new(db, data), applied, context);
+        let store = Store::new(LsmTree::new(db, data), applied, context);
         Ok(Some(Tables(Arc::new(RunningStore::start(store)?))))
     }
 
@@ -105,7 +105,7 @@ impl Tables {
         &self.0.store
     }
 
-    /// Log position of the rows.
+    /// Position of the last log entry applied to the tables.
     pub fn applied_position(&self) -> LogBase {
         self.store().applied_position()
     }
@@ -131,8 +131,8 @@ impl Tables {
             .map(Bytes::from))
     }
 
-    /// A consistent view of the rows of `table` whose keys begin with `prefix`, ascending. The keys are returned
-    /// without the table's byte.
+    /// A consistent view of the rows of `table` whose keys begin with `prefix`, ascending. The keys are
+    /// returned without the one-byte table prefix.
     pub fn scan(&self, table: Table, prefix: &[u8]) -> Rows {
         self.view().scan(table, prefix)
     }
@@ -145,21 +145,21 @@ impl Tables {
         }
     }
 
-    /// A consistent view of the rows and their applied position. Keep it only as long as needed, because it prevents
-    /// overwritten rows from being freed in memory and on disk.
+    /// A consistent view of the rows and their applied log position. Keep it only as long as needed, because it
+    /// prevents overwritten rows from being freed in memory and on disk.
     pub fn view(&self) -> TablesView {
-        let (gathered, stored) = self.store().view();
+        let (buffered, stored) = self.store().view();
         TablesView {
             tables: self.clone(),
-            gathered,
+            buffered,
             stored,
         }
     }
 
-    /// Makes all rows up to the applied position durable and returns that position.
+    /// Makes all rows up to the applied log position durable and returns that position.
     ///
     /// # Errors
-    /// [`StorageError::NoRoom`], after which the rows are flushed later. Any other failed write or sync is fatal.
+    /// [`StorageError::InsufficientSpace`], after which the rows are flushed later. Any other failed write or sync is fatal.
     pub fn sync(&self) -> Result<LogBase, StorageError> {
         self.store().sync()
     }
@@ -169,7 +169,7 @@ impl Tables {
         self.store().tree.levels().total_bytes()
     }
 
-    /// The verifier of these tables and of the log.
+    /// Returns the background checksum verifier of these tables and of the log.
     pub fn verifier(&self) -> &Verifier {
         &self.store().verifier
     }
@@ -192,7 +192,8 @@ impl TablesBatch {
         self.put_with(table, key, |out| out.extend_from_slice(value.as_ref()));
     }
 
-    /// Sets a row to the bytes that `write` appends. It must not change the bytes before them.
+    /// Sets a row to the bytes that `write` appends. `write` must not modify the existing contents of the
+    /// buffer.
     pub fn put_with(&mut self, table: Table, key: &[u8], write: impl FnOnce(&mut Vec<u8>)) {
         check_user_key(table, key);
         self.changes.put(table.0, key, write);
@@ -225,23 +226,23 @@ impl TablesBatch {
 /// A consistent view of the tables.
 pub struct TablesView {
     tables: Tables,
-    gathered: BufferedView,
+    buffered: BufferedView,
     stored: fjall::Snapshot,
 }
 
 impl TablesView {
     /// Log position of this view.
     pub fn applied_position(&self) -> LogBase {
-        self.gathered.applied
+        self.buffered.applied
     }
 
-    /// As [`Tables::get`].
+    /// Returns the value of a row in this view.
     ///
     /// # Errors
     /// A failed read.
     pub fn get(&self, table: Table, key: &[u8]) -> Result<Option<Bytes>, StorageError> {
         let key = row_key(table, key);
-        if let Some(gathered) = self.gathered.get(&key) {
+        if let Some(gathered) = self.buffered.get(&key) {
             return Ok(gathered);
         }
         let store = self.tables.store();
@@ -251,7 +252,7 @@ impl TablesView {
             .map(Bytes::from))
     }
 
-    /// As [`Tables::scan`].
+    /// Like [`Tables::scan`], but reads from this view.
     pub fn scan(&self, table: Table, prefix: &[u8]) -> Rows {
         let start = row_key(table, prefix);
         let end = match fjall::util::prefix_to_range(&start).1 {
@@ -270,9 +271,9 @@ impl TablesView {
         self.rows(&KeyRange { start, end }, 1)
     }
 
-    /// Upper limit for the size of all rows. Includes removed and replaced ones.
+    /// Upper bound on the total size of all rows, including deleted and overwritten rows.
     pub(crate) fn size_bytes_max(&self) -> u64 {
-        self.tables.size_bytes() + self.gathered.bytes()
+        self.tables.size_bytes() + self.buffered.bytes()
     }
 
     /// All rows of all tables except the internal one, with complete keys.
@@ -285,7 +286,7 @@ impl TablesView {
         let end = range.end.clone().map_or(Bound::Unbounded, Bound::Excluded);
         let bounds = (Bound::Included(range.start.clone()), end);
         Rows {
-            gathered: self.gathered.changes_in_range(range).into_iter().peekable(),
+            buffered: self.buffered.changes_in_range(range).into_iter().peekable(),
             stored: self
                 .stored
                 .range::<Bytes, _>(&self.tables.store().tree.keyspace, bounds),
@@ -298,7 +299,7 @@ impl TablesView {
 
 /// Rows in ascending order of their keys.
 pub struct Rows {
-    gathered: std::iter::Peekable<std::vec::IntoIter<RowChange>>,
+    buffered: std::iter::Peekable<std::vec::IntoIter<RowChange>>,
     stored: fjall::Iter,
     /// A row read from `stored` but not returned yet.
     next_stored: Option<(Bytes, Bytes)>,
@@ -307,7 +308,7 @@ pub struct Rows {
 }
 
 impl Rows {
-    /// Reads the next stored row, unless one is already waiting.
+    /// Reads the next stored row, unless one was already read ahead.
     fn read_ahead(&mut self) -> Result<(), StorageError> {
         if self.next_stored.is_none()
             && let Some(item) = self.stored.next()
@@ -323,14 +324,14 @@ impl Rows {
     fn next_row(&mut self) -> Result<Option<(Bytes, Bytes)>, StorageError> {
         loop {
             self.read_ahead()?;
-            let Some((changed, _)) = self.gathered.peek() else {
+            let Some((changed, _)) = self.buffered.peek() else {
                 return Ok(self.next_stored.take());
             };
             if let Some(row) = self.next_stored.take_if(|(key, _)| *key < *changed) {
                 return Ok(Some(row));
             }
             self.next_stored.take_if(|(key, _)| *key == *changed);
-            if let Some((key, Some(value))) = self.gathered.next() {
+            if let Some((key, Some(value))) = self.buffered.next() {
                 return Ok(Some((key, value)));
             }
         }
@@ -361,7 +362,7 @@ fn remove_journals(dir: &Path) -> fjall::Result<()> {
     if let Some(applied) = data.get(APPLIED_POSITION_KEY)? {
         data.insert(APPLIED_POSITION_KEY, applied)?;
     }
-    let (tree, started) = (Tree::new(db, data), Instant::now());
+    let (tree, started) = (LsmTree::new(db, data), Instant::now());
     while tree.db.journal_count() > 1 && started.elapsed() < JOURNAL_REMOVAL_TIMEOUT {
         tree.db.persist(fjall::PersistMode::SyncAll)?;
         tree.flush()?;
@@ -370,7 +371,7 @@ fn remove_journals(dir: &Path) -> fjall::Result<()> {
     Ok(())
 }
 
-/// Maximum length of a key in a snapshot, including the table's byte.
+/// Maximum length of a key in a snapshot, including the one-byte table prefix.
 pub(crate) const FULL_KEY_BYTES_MAX: usize = KEY_BYTES_MAX + 1;
 
 fn check_user_key(table: Table, key: &[u8]) {
@@ -392,7 +393,7 @@ fn row_key(table: Table, key: &[u8]) -> Bytes {
     bytes.freeze()
 }
 
-/// Encodes the applied position: version, index, term, checksum and crc32.
+/// Encodes the applied log position: version, index, term, checksum and crc32.
 pub(crate) fn encode_applied_position(applied: LogBase) -> Bytes {
     let mut out = vec![1];
     encode_log_base(&mut out, applied);

@@ -7,7 +7,7 @@
 
 #![expect(
     clippy::indexing_slicing,
-    reason = "numbers and places are made here, never read from a disk, and nothing is removed"
+    reason = "indices and ranges are created in this module, never read from disk, and rows are never removed"
 )]
 
 use std::collections::{BTreeSet, HashMap};
@@ -20,13 +20,13 @@ use hashbrown::HashTable;
 use hashbrown::hash_table::Entry;
 
 use crate::changes::{Changes, RowRanges};
-use crate::secret_hash::SecretHash;
+use crate::seeded_hash::RandomSeedHashBuilder;
 
 /// Approximate memory for a row besides its key and value.
 const ROW_OVERHEAD_BYTES: usize = size_of::<Row>() + 2 * size_of::<usize>();
 
-/// Size counted for each commit, so that commits without rows are eventually stored too. The log is retained until
-/// then.
+/// Bytes added to the buffer size for each commit, so that even commits without rows eventually trigger a flush. The
+/// log is retained until then.
 const COMMIT_OVERHEAD_BYTES: usize = 64;
 
 /// Overwritten rows are not stored, but stay in memory. Including them, a write buffer may use this multiple of its
@@ -55,18 +55,19 @@ pub(crate) struct WriteBuffer {
 
 #[derive(Debug, Default)]
 struct Rows {
-    /// Rows in write order. The position of a row is its *number*.
+    /// Rows in write order. Rows refer to each other by their index here.
     rows: Vec<Row>,
     /// The bytes of all distinct keys, concatenated.
     keys: Vec<u8>,
     /// The values of each commit.
     values: Vec<Bytes>,
-    /// Number of the newest row of each key. A hash table, because nearly all rows are only written and looked up.
+    /// Index in `rows` of the newest row of each key. A hash table, because nearly all rows are only written
+    /// and looked up.
     newest: HashTable<usize>,
-    hasher: SecretHash,
+    hasher: RandomSeedHashBuilder,
     /// Sorted keys of the tables that were scanned. Maintained starting with the first scan of a table.
     ordered: HashMap<u8, BTreeSet<Bytes>>,
-    /// Size of the newest rows.
+    /// Total size of the newest row of each key.
     bytes: usize,
     /// Size of the overwritten rows.
     replaced_bytes: usize,
@@ -74,29 +75,29 @@ struct Rows {
 
 #[derive(Clone, Debug)]
 struct Row {
-    places: RowRanges,
+    ranges: RowRanges,
     /// Index of the commit whose buffer contains the value.
     commit: usize,
-    /// Number of the row that this one has replaced; [`ALL_ROWS`] for none.
+    /// Index of the row that this one has replaced; [`ALL_ROWS`] for none.
     older: usize,
-    /// Number of the row that has replaced this one; [`ALL_ROWS`] for none.
+    /// Index of the row that has replaced this one; [`ALL_ROWS`] for none.
     newer: usize,
 }
 
 impl Row {
     fn key<'a>(&self, keys: &'a [u8]) -> &'a [u8] {
-        &keys[self.places.key.clone()]
+        &keys[self.ranges.key.clone()]
     }
 
     fn value(&self, values: &[Bytes]) -> Option<Bytes> {
-        let place = self.places.value.clone()?;
+        let place = self.ranges.value.clone()?;
         Some(values[self.commit].slice(place))
     }
 }
 
 impl Rows {
-    /// Appends a row whose value is in the newest buffer.
-    fn push(&mut self, key: &[u8], mut places: RowRanges) {
+    /// Appends a row whose value is in the value buffer of the newest commit.
+    fn push(&mut self, key: &[u8], mut ranges: RowRanges) {
         let Rows {
             rows, keys, hasher, ..
         } = self;
@@ -106,20 +107,20 @@ impl Rows {
             |known| rows[*known].key(keys) == key,
             |known| hasher.hash_one(rows[*known].key(keys)),
         );
-        self.bytes += places.value_bytes();
+        self.bytes += ranges.value_bytes();
         let older = match entry {
             Entry::Occupied(mut slot) => {
                 let older = std::mem::replace(slot.get_mut(), number);
                 let replaced = &mut rows[older];
                 replaced.newer = number;
-                places.key = replaced.places.key.clone();
-                self.bytes -= replaced.places.value_bytes();
-                self.replaced_bytes += replaced.places.value_bytes() + ROW_OVERHEAD_BYTES;
+                ranges.key = replaced.ranges.key.clone();
+                self.bytes -= replaced.ranges.value_bytes();
+                self.replaced_bytes += replaced.ranges.value_bytes() + ROW_OVERHEAD_BYTES;
                 older
             }
             Entry::Vacant(slot) => {
                 slot.insert(number);
-                places.key = keys.len()..keys.len() + key.len();
+                ranges.key = keys.len()..keys.len() + key.len();
                 keys.extend_from_slice(key);
                 self.bytes += key.len() + ROW_OVERHEAD_BYTES;
                 if let Some(ordered) = key.first().and_then(|table| self.ordered.get_mut(table)) {
@@ -129,14 +130,14 @@ impl Rows {
             }
         };
         rows.push(Row {
-            places,
+            ranges,
             commit: self.values.len() - 1,
             older,
             newer: ALL_ROWS,
         });
     }
 
-    /// The change of a key among the first `count` rows.
+    /// Returns the latest change to a key among the first `count` rows.
     fn get(&self, key: &[u8], count: usize) -> Option<Option<Bytes>> {
         let has_key = |known: &usize| self.rows[*known].key(&self.keys) == key;
         let mut number = *self.newest.find(self.hasher.hash_one(key), has_key)?;
@@ -164,7 +165,7 @@ impl Rows {
 impl WriteBuffer {
     /// Creates an empty write buffer with capacity for as many rows as this one has, because the next one usually gets
     /// about as many.
-    pub(crate) fn empty_successor(&self) -> WriteBuffer {
+    pub(crate) fn empty_with_same_capacity(&self) -> WriteBuffer {
         let full = self.read();
         let with_spare = |len: usize| len + len / 8;
         WriteBuffer {
@@ -197,28 +198,25 @@ impl WriteBuffer {
         self.read().bytes
     }
 
-    /// The change of a key: `None` for no change, `Some(None)` for a removed row.
+    /// Returns the buffered change to a key: `None` for no change, `Some(None)` for a removed row.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
         self.read().get(key, ALL_ROWS)
     }
 
-    /// The changes of the keys in a range, ascending.
+    /// Returns the buffered changes in a key range, in key order.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
         self.visible_changes_in_range(range, ALL_ROWS)
     }
 
-    /// Returns up to `most` random keys, and the total number of keys.
-    pub(crate) fn sample_keys(&self, most: usize) -> (Vec<Bytes>, usize) {
+    /// Returns up to `max` random keys, and the total number of keys.
+    pub(crate) fn sample_keys(&self, max: usize) -> (Vec<Bytes>, usize) {
         let rows = self.read();
         let key = |number: &usize| Bytes::copy_from_slice(rows.rows[*number].key(&rows.keys));
         // The hash function is randomly seeded, so the iteration order is independent of the keys.
-        (
-            rows.newest.iter().take(most).map(key).collect(),
-            rows.newest.len(),
-        )
+        (rows.newest.iter().take(max).map(key).collect(), rows.newest.len())
     }
 
-    /// All changes, ascending.
+    /// Returns all buffered changes in key order.
     pub(crate) fn all_changes(&self) -> impl Iterator<Item = RowChange> + use<> {
         self.all_visible_changes(ALL_ROWS)
     }
@@ -258,7 +256,7 @@ impl WriteBuffer {
         for table in &mut tables {
             table.sort_unstable_by(|a, b| a.key(&keys).cmp(b.key(&keys)));
         }
-        let change = move |row: Row| (keys.slice(row.places.key.clone()), row.value(&values));
+        let change = move |row: Row| (keys.slice(row.ranges.key.clone()), row.value(&values));
         tables.into_iter().flatten().map(change)
     }
 
@@ -266,7 +264,7 @@ impl WriteBuffer {
     pub(crate) fn view(self: &Arc<Self>) -> WriteBufferView {
         let rows = self.read();
         WriteBufferView {
-            gather: Arc::clone(self),
+            buffer: Arc::clone(self),
             count: rows.rows.len(),
             bytes: rows.bytes,
         }
@@ -284,26 +282,26 @@ impl WriteBuffer {
 /// A view of a write buffer as of one commit.
 #[derive(Debug)]
 pub(crate) struct WriteBufferView {
-    gather: Arc<WriteBuffer>,
+    buffer: Arc<WriteBuffer>,
     /// Number of rows that are visible in the view.
     count: usize,
     bytes: usize,
 }
 
 impl WriteBufferView {
-    /// As [`WriteBuffer::get`].
+    /// Like [`WriteBuffer::get`], but only sees the rows in this view.
     pub(crate) fn get(&self, key: &[u8]) -> Option<Option<Bytes>> {
-        self.gather.read().get(key, self.count)
+        self.buffer.read().get(key, self.count)
     }
 
-    /// As [`WriteBuffer::bytes`].
+    /// Size of the write buffer; see [`WriteBuffer::bytes`].
     pub(crate) fn bytes(&self) -> usize {
         self.bytes
     }
 
-    /// As [`WriteBuffer::changes_in_range`].
+    /// Like [`WriteBuffer::changes_in_range`], but only sees the rows in this view.
     pub(crate) fn changes_in_range(&self, range: &KeyRange) -> Vec<RowChange> {
-        self.gather.visible_changes_in_range(range, self.count)
+        self.buffer.visible_changes_in_range(range, self.count)
     }
 }
 

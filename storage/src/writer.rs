@@ -1,8 +1,8 @@
-//! The log writer: the only thread that writes `wal/`, the file `mark` and received snapshots.
+//! The log writer: the only thread that writes `wal/`, the log checkpoint file and received snapshots.
 //!
-//! The *mark* is a small file outside the log. It records up to which entry the log must exist, and duplicates the term
-//! and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes and
-//! acknowledgements do not count until a leader has refilled its log.
+//! The log checkpoint is a small file outside the log. It records up to which entry the log must exist, and duplicates
+//! the term and vote. If the log ends earlier at startup, entries were lost, and the node becomes *suspect*: its votes
+//! and acknowledgements do not count until a leader has resent the missing entries.
 //!
 //! In each iteration, the thread takes all queued writes, reduces them to one final operation per key, commits them as
 //! one synced fjall batch, and completes all of them in order (group commit). Writes that arrive during a sync are
@@ -10,12 +10,13 @@
 //!
 //! Steps of an iteration, each durable before the next starts:
 //! 1. Snapshot chunks are written as they arrive.
-//! 2. If the batch removes entries at the end of the log, at or below the fsync position recorded in the mark, that
-//!    position is lowered. Otherwise a crash after step 3 would make a healthy node look as if it had lost entries.
+//! 2. If the batch removes entries at the end of the log, at or below the fsync position recorded in the checkpoint,
+//!    that position is lowered. Otherwise a crash after step 3 would make a healthy node look as if it had lost
+//!    entries.
 //! 3. The batch is committed.
-//! 4. If the term, the vote or the suspect state (possible data loss) has changed, the file `mark` is written. A vote
-//!    must be in the log and in that file before it is sent: if one of them is corrupted later, the other prevents a
-//!    second vote in the same term.
+//! 4. If the term, the vote or the data loss flag has changed, the log checkpoint file is written. A vote must
+//!    be in the log and in that file before it is sent: if one of them is corrupted later, the other prevents a second
+//!    vote in the same term.
 //! 5. The writes are reported as complete, and the messages that depend on them may be sent.
 //!
 //! Between iterations, the recorded fsync position advances with the log: every 8 MiB or every second during writes,
@@ -41,7 +42,7 @@ use raft::{
     SnapshotMeta, Token,
 };
 
-use self::cleaner::Cleaner;
+use self::cleaner::LogCleaner;
 use self::coalesce::CoalescedWrites;
 use crate::acknowledgements::coalesce_acknowledgements;
 use crate::ballast::Ballast;
@@ -51,7 +52,7 @@ use crate::error::StorageError;
 use crate::fault::{FailPoint, Faults};
 use crate::hard_state::{CompactionRecord, HardStateRecord};
 use crate::log::{Wal, WalChange, entry_position};
-use crate::mark::{Mark, MarkFile};
+use crate::checkpoint::{CheckpointFile, LogCheckpoint};
 use crate::membership::Memberships;
 use crate::metrics::WriterMetrics;
 use crate::snapshot::{self, Snapshots};
@@ -76,21 +77,21 @@ const SYNCED_POSITION_LAG_TIME: Duration = Duration::from_secs(1);
 const SYNCED_POSITION_IDLE_DELAY: Duration = Duration::from_millis(100);
 
 /// Minimum interval between two measurements of free disk space. A busy writer commits thousands of batches per second,
-/// and no disk can lose its entire reserve within this time.
+/// and no disk can lose its entire free-space reserve within this time.
 const SPACE_MEASURE_INTERVAL: Duration = Duration::from_millis(10);
 
 /// Idle time after which the memtables are flushed.
 const IDLE_FLUSH_DELAY: Duration = Duration::from_secs(10);
 
-/// Interval at which the thread checks the disk space and the state of fjall.
+/// Interval at which the log writer checks the disk space and the state of fjall.
 const PERIODIC_CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Events reported by the log writer. The callback receives them in order on the log writer's thread, and must not
 /// block.
 #[derive(Debug)]
 pub enum WriterEvent {
-    /// This write and all earlier ones are durable, so `then_send` may be sent. There is one report for all writes
-    /// that one sync made durable.
+    /// This write and all earlier ones are durable, so `then_send` may be sent. There is one event for all
+    /// writes that one sync made durable.
     Persisted {
         /// Token of the last write.
         token: Token,
@@ -120,7 +121,7 @@ pub enum SnapshotRejection {
     Damaged(&'static str),
     /// The volume has too little space for the file and the rows that it contains.
     #[error("not enough free space on the data volume for the snapshot: {0}")]
-    NoRoom(InsufficientSpace),
+    InsufficientSpace(InsufficientSpace),
 }
 
 impl SnapshotRejection {
@@ -131,12 +132,12 @@ impl SnapshotRejection {
     ) -> Result<SnapshotRejection, StorageError> {
         match error {
             StorageError::SnapshotDamaged { reason, .. } => Ok(SnapshotRejection::Damaged(reason)),
-            StorageError::NoRoom(no_room) => Ok(SnapshotRejection::NoRoom(no_room)),
+            StorageError::InsufficientSpace(no_room) => Ok(SnapshotRejection::InsufficientSpace(no_room)),
             // Another writer has filled the volume since the last measurement. The incomplete file can be discarded
             // without data loss.
-            error if error.is_disk_full() => Ok(SnapshotRejection::NoRoom(InsufficientSpace::disk_full(
-                chunk.meta.size_bytes - chunk.offset,
-            ))),
+            error if error.is_disk_full() => Ok(SnapshotRejection::InsufficientSpace(
+                InsufficientSpace::disk_full(chunk.meta.size_bytes - chunk.offset),
+            )),
             error => Err(error),
         }
     }
@@ -155,11 +156,11 @@ fn acknowledges_chunk(message: &Message, meta: &SnapshotMeta) -> bool {
 /// State owned by the log writer thread.
 pub(crate) struct WriterState {
     pub(crate) wal: Wal,
-    pub(crate) mark: MarkFile,
+    pub(crate) mark: CheckpointFile,
     pub(crate) boot: Boot,
     /// Term, vote and commit index as stored in the log.
     pub(crate) hard: HardState,
-    /// The entry after which the log starts.
+    /// The last compacted entry.
     pub(crate) base: LogBase,
     /// The last durable entry, or the compaction point if the log is empty.
     pub(crate) last: LogBase,
@@ -171,7 +172,7 @@ pub(crate) struct WriterState {
     /// The state tables. They must be durable up to an index before the log is compacted to it.
     pub(crate) tables: Tables,
     pub(crate) space: SpaceMonitor,
-    pub(crate) room: Arc<DiskBudget>,
+    pub(crate) disk_budget: Arc<DiskBudget>,
     pub(crate) ballast: Ballast,
     pub(crate) lock: Arc<DataDirLock>,
     pub(crate) members_path: std::path::PathBuf,
@@ -180,7 +181,7 @@ pub(crate) struct WriterState {
 }
 
 impl LogWriter {
-    /// Starts the thread, which calls `on_completion` for each report.
+    /// Starts the log writer thread, which calls `on_completion` for each event.
     ///
     /// # Errors
     /// The system cannot start another thread.
@@ -188,8 +189,8 @@ impl LogWriter {
         self,
         on_completion: impl FnMut(WriterEvent) + Send + 'static,
     ) -> std::io::Result<WriterHandle> {
-        // This channel can be unbounded, because the core submits at most `uncommitted_bytes_max` before it learns that
-        // a write is durable. A sender that blocked here would delay heartbeats.
+        // This channel can be unbounded, because the Raft core submits at most `uncommitted_bytes_max` before it learns
+        // that a write is durable. A sender that blocked here would delay heartbeats.
         let (submit, queue) = mpsc::channel();
         let metrics = self.state.metrics.clone();
         let is_closing = Arc::new(AtomicBool::new(false));
@@ -222,8 +223,8 @@ pub struct WriterHandle {
 }
 
 impl WriterHandle {
-    /// Queues a write without blocking. The queue is bounded by the core's limits on uncommitted and in-flight data.
-    /// After a failure, the write is silently dropped.
+    /// Queues a write without blocking. The queue is bounded by the Raft core's limits on uncommitted and in-flight
+    /// data. After a failure, the write is silently dropped.
     pub fn submit(&self, persist: Persist) {
         if let Some(submit) = &self.submit {
             // The send fails only after the thread has reported `Failed`.
@@ -280,8 +281,8 @@ fn run(
         metrics.failed.store(1, Ordering::Relaxed);
         complete(WriterEvent::Failed(Arc::new(error)));
         // Keep draining the queue until the handle is dropped, so that it cannot exhaust the memory.
-        for refused in queue {
-            drop(refused);
+        for rejected in queue {
+            drop(rejected);
         }
     }
 }
@@ -292,17 +293,17 @@ struct Writer<'a> {
     is_closing: Arc<AtomicBool>,
     _verifying: VerifierThread,
     receiving: Option<snapshot::SnapshotReceiver>,
-    cleaner: Cleaner,
+    cleaner: LogCleaner,
     /// Bytes written since the fsync position was last recorded.
     unmarked_bytes: u64,
     /// When the recorded fsync position was last at the end of the log.
     marked_at: Instant,
-    /// Highest commit index that the core has reported. It is written together with the next batch, never alone.
+    /// Highest commit index that the Raft core has reported. It is written together with the next batch, never alone.
     commit: Index,
-    /// When the last iteration started.
+    /// When the writer last started processing queued writes.
     busy_at: Instant,
-    /// Whether the tables were notified of the current idle period.
-    is_resting: bool,
+    /// Whether the idle flush was already requested since the last write.
+    is_idle: bool,
     /// When the free disk space was last measured.
     measured_at: Instant,
     /// True if a batch was written after the last measurement of free disk space.
@@ -320,14 +321,18 @@ impl<'a> Writer<'a> {
             is_closing,
             _verifying: state.tables.verifier().start()?,
             receiving: None,
-            cleaner: Cleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
-                StorageError::file("cannot start a thread for", &state.members_path, source)
+            cleaner: LogCleaner::start(state.wal.clone(), state.base.id.index).map_err(|source| {
+                StorageError::file(
+                    "cannot start the log cleanup thread for the node with membership file",
+                    &state.members_path,
+                    source,
+                )
             })?,
             unmarked_bytes: 0,
             marked_at: Instant::now(),
             commit: state.hard.commit,
             busy_at: Instant::now(),
-            is_resting: false,
+            is_idle: false,
             measured_at: Instant::now(),
             must_measure: true,
             state,
@@ -371,7 +376,7 @@ impl<'a> Writer<'a> {
         first: Persist,
         queue: &Receiver<Persist>,
     ) -> Result<(), StorageError> {
-        (self.busy_at, self.is_resting) = (Instant::now(), false);
+        (self.busy_at, self.is_idle) = (Instant::now(), false);
         if self.is_synced_position_current() {
             // Measure the lag of the recorded fsync position from the first write after its last update, not from the
             // start of the preceding idle period.
@@ -384,11 +389,11 @@ impl<'a> Writer<'a> {
         }
         let mut fold = CoalescedWrites::new(&self.state);
         let mut bytes = size_bytes(&first);
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         let mut next = Some(first);
         while let Some(persist) = next {
-            self.add(persist, &mut fold, &mut answers)?;
-            next = if bytes < BATCH_BYTES_MAX && answers.len() < BATCH_PERSISTS_MAX {
+            self.add_to_batch(persist, &mut fold, &mut responses)?;
+            next = if bytes < BATCH_BYTES_MAX && responses.len() < BATCH_PERSISTS_MAX {
                 queue
                     .try_recv()
                     .ok()
@@ -401,11 +406,11 @@ impl<'a> Writer<'a> {
         self.state
             .metrics
             .persists
-            .fetch_add(answers.len() as u64, Ordering::Relaxed);
-        if let Some((token, _)) = answers.last() {
+            .fetch_add(responses.len() as u64, Ordering::Relaxed);
+        if let Some((token, _)) = responses.last() {
             let token = *token;
             let then_send =
-                coalesce_acknowledgements(answers.into_iter().flat_map(|(_, then_send)| then_send));
+                coalesce_acknowledgements(responses.into_iter().flat_map(|(_, then_send)| then_send));
             (self.complete)(WriterEvent::Persisted { token, then_send });
         }
         if self.unmarked_bytes >= SYNCED_POSITION_LAG_BYTES
@@ -416,11 +421,11 @@ impl<'a> Writer<'a> {
         Ok(())
     }
 
-    fn add(
+    fn add_to_batch(
         &mut self,
         persist: Persist,
         fold: &mut CoalescedWrites,
-        answers: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
+        responses: &mut Vec<(Token, Vec<(NodeId, Message)>)>,
     ) -> Result<(), StorageError> {
         let mut persist = persist;
         if let Some(chunk) = &persist.chunk
@@ -437,15 +442,15 @@ impl<'a> Writer<'a> {
         if let Some(hard) = &persist.hard_state {
             self.commit = self.commit.max(hard.commit);
         }
-        answers.push((persist.token, fold.add(persist, &self.state)?));
+        responses.push((persist.token, fold.add(persist, &self.state)?));
         Ok(())
     }
 
-    /// Commits a batch, and updates the file `mark` before and after it as needed (steps 2 to 4 in the module
+    /// Commits a batch, and updates the log checkpoint file before and after it as needed (steps 2 to 4 in the module
     /// documentation).
     fn write(&mut self, fold: CoalescedWrites) -> Result<(), StorageError> {
-        if let Some(lower) = self.lowered_synced_position(&fold)? {
-            self.write_mark_file(lower)?;
+        if let Some(lower) = self.checkpoint_before_truncation(&fold)? {
+            self.write_checkpoint_file(lower)?;
         }
         let is_suspect = fold.is_suspect;
         let hard = HardState {
@@ -455,7 +460,7 @@ impl<'a> Writer<'a> {
         if fold.changes_log || (hard.term, hard.vote) != (self.state.hard.term, self.state.hard.vote) {
             self.commit_batch(fold, hard)?;
         }
-        let mark = *self.state.mark.mark();
+        let mark = *self.state.mark.checkpoint();
         let promised = (mark.term, mark.vote) != (self.state.hard.term, self.state.hard.vote);
         let suspicion = match is_suspect {
             None => mark.suspicion,
@@ -463,9 +468,9 @@ impl<'a> Writer<'a> {
             Some(true) => mark.suspicion.or(Some(self.state.boot)),
         };
         if promised || suspicion != mark.suspicion {
-            self.write_mark_file(Mark {
+            self.write_checkpoint_file(LogCheckpoint {
                 suspicion,
-                ..self.mark_for_log_end()
+                ..self.checkpoint_at_log_end()
             })?;
         }
         Ok(())
@@ -503,8 +508,8 @@ impl<'a> Writer<'a> {
         self.state
             .metrics
             .record_batch(count, bytes as u64, started.elapsed());
-        // The bytes are counted twice: they are in the journal, and will soon be in a table as well.
-        self.state.room.record_written_bytes(2 * bytes as u64);
+        // The bytes are counted twice: they are in the fjall journal file, and will soon be in a table as well.
+        self.state.disk_budget.record_written_bytes(2 * bytes as u64);
         self.check_failpoint(FailPoint::WalCommitted)?;
         self.unmarked_bytes += bytes as u64;
         self.state.hard = hard;
@@ -522,10 +527,10 @@ impl<'a> Writer<'a> {
     }
 
     /// The lower fsync position to record before this batch, if the batch removes entries at or below the recorded one.
-    fn lowered_synced_position(&self, fold: &CoalescedWrites) -> Result<Option<Mark>, StorageError> {
-        let mark = *self.state.mark.mark();
+    fn checkpoint_before_truncation(&self, fold: &CoalescedWrites) -> Result<Option<LogCheckpoint>, StorageError> {
+        let mark = *self.state.mark.checkpoint();
         if let Some(snapshot) = fold.reset_to {
-            return Ok(Some(Mark {
+            return Ok(Some(LogCheckpoint {
                 synced: snapshot,
                 snapshot: snapshot.id,
                 ..mark
@@ -540,22 +545,22 @@ impl<'a> Writer<'a> {
             // The remaining log has no entry at that index. It begins at its compaction point, which is durable.
             _ => self.state.base,
         };
-        Ok(Some(Mark { synced, ..mark }))
+        Ok(Some(LogCheckpoint { synced, ..mark }))
     }
 
-    /// The contents for the file `mark`, with the current end of the log as the fsync position.
-    fn mark_for_log_end(&self) -> Mark {
+    /// The contents for the log checkpoint file, with the current end of the log as the fsync position.
+    fn checkpoint_at_log_end(&self) -> LogCheckpoint {
         let (term, vote) = (self.state.hard.term, self.state.hard.vote);
-        Mark {
+        LogCheckpoint {
             synced: self.state.last,
             term,
             vote,
-            ..*self.state.mark.mark()
+            ..*self.state.mark.checkpoint()
         }
     }
 
     fn is_synced_position_current(&self) -> bool {
-        self.state.mark.mark().synced == self.state.last
+        self.state.mark.checkpoint().synced == self.state.last
     }
 
     fn advance_synced_position(&mut self) -> Result<(), StorageError> {
@@ -563,11 +568,11 @@ impl<'a> Writer<'a> {
             self.marked_at = Instant::now();
             return Ok(());
         }
-        self.write_mark_file(self.mark_for_log_end())
+        self.write_checkpoint_file(self.checkpoint_at_log_end())
     }
 
-    fn write_mark_file(&mut self, mark: Mark) -> Result<(), StorageError> {
-        if mark.suspicion == self.state.mark.mark().suspicion {
+    fn write_checkpoint_file(&mut self, mark: LogCheckpoint) -> Result<(), StorageError> {
+        if mark.suspicion == self.state.mark.checkpoint().suspicion {
             self.state.mark.write(mark)?;
         } else {
             self.state.mark.write_both_slots(mark)?;
@@ -586,26 +591,26 @@ impl<'a> Writer<'a> {
     fn run_periodic_checks(&mut self) -> Result<(), StorageError> {
         self.report_space();
         if !self.state.lock.is_directory_unchanged() {
-            return Err(StorageError::FolderGone {
+            return Err(StorageError::DirectoryMissing {
                 folder: self.data_dir().to_owned(),
             });
         }
         if let Some(error) = self.cleaner.failure() {
             return Err(error);
         }
-        self.keep_log_open()?;
+        self.reopen_log_if_needed()?;
         self.state
             .snapshots
             .remove_if_older_than_log(self.state.base.id.index);
         let store = self.state.tables.store();
-        store.check()?;
+        store.check_not_failed()?;
         if self.state.space.level() != DiskSpaceLevel::Ample {
             store.flush_to_free_space()?;
         }
         if self.busy_at.elapsed() < IDLE_FLUSH_DELAY {
             return Ok(());
         }
-        if !std::mem::replace(&mut self.is_resting, true) {
+        if !std::mem::replace(&mut self.is_idle, true) {
             store.flush_when_idle();
         }
         if self.has_space_to_flush() {

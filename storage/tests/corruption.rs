@@ -1,21 +1,21 @@
 //! Tests corruption: flipped bits, zeroed sectors, missing files. Either no acknowledged data is lost, or the node
-//! fails to start or becomes suspect. Data is never lost silently, except for the one documented limitation, which is
-//! also tested.
+//! fails to start or reports possible data loss. Data is never lost silently, except for the one documented limitation,
+//! which is also tested.
 
 use std::path::{Path, PathBuf};
 
 use raft::{Boot, Index, NodeId, Persist, Term};
-use storage::journal::{Database, Scan, scan, scan_journals};
-use storage::mark::{SLOT_BYTES, SLOT_STRIDE, Slots};
-use storage::{Finding, OpenError};
+use storage::journal::{DatabaseKind, JournalScan, scan, scan_journals};
+use storage::checkpoint::{CheckpointSlots, SLOT_BYTES, SLOT_STRIDE};
+use storage::{OpenError, RecoveryFinding};
 
 use crate::support::{
     Node, copy_directory, init_data_dir, newest_journal, open, options, read_without_trailing_zeros,
     temp_dir, write_sparse,
 };
 
-/// One of three members, with three synced batches of four entries, as used to measure fjall's behaviour under
-/// corruption. The last entries are above the recorded fsync position if `marked` is false.
+/// The data directory of a member of a three-node cluster, with three synced batches of four entries. The
+/// last entries are above the recorded fsync position if `marked` is false.
 struct SampleDataDir {
     dir: tempfile::TempDir,
     /// Start offsets of the batches of this run, followed by the end offset.
@@ -25,7 +25,7 @@ struct SampleDataDir {
 
 const ENTRIES: u64 = 12;
 
-fn sample(ids: &[u64], marked: bool) -> SampleDataDir {
+fn sample_data_dir(ids: &[u64], marked: bool) -> SampleDataDir {
     let dir = temp_dir();
     init_data_dir(dir.path(), ids);
     let mut node = Node::open(dir.path());
@@ -68,13 +68,13 @@ fn sample(ids: &[u64], marked: bool) -> SampleDataDir {
 #[derive(Debug, PartialEq)]
 enum OpenOutcome {
     /// All entries are present.
-    Whole,
+    Intact,
     /// The node starts, but does not count towards a quorum.
     Suspect,
     /// The node fails to start, with this error message.
     Refused(String),
     /// Entries were lost silently.
-    Silent { last: u64 },
+    SilentLoss { last: u64 },
 }
 
 impl SampleDataDir {
@@ -104,7 +104,7 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
     let node = Node::start(opened);
     let last = node.recovered.last.index.0;
     if last != ENTRIES + 1 {
-        return OpenOutcome::Silent { last };
+        return OpenOutcome::SilentLoss { last };
     }
     for (n, payload) in node.payloads()[1..].iter().enumerate() {
         assert_eq!(
@@ -114,13 +114,13 @@ fn open_outcome(dir: &Path) -> OpenOutcome {
             n + 2
         );
     }
-    OpenOutcome::Whole
+    OpenOutcome::Intact
 }
 
-/// Every kind of corruption of a journal in `wal/`, below the recorded fsync position.
+/// Tests every kind of corruption of a fjall journal file in `wal/`, below the recorded fsync position.
 #[test]
-fn every_kind_of_journal_corruption_makes_node_suspect() {
-    let sample = sample(&[1, 2, 3], true);
+fn every_kind_of_journal_corruption_is_reported_as_data_loss() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let [first, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
@@ -183,12 +183,12 @@ fn every_kind_of_journal_corruption_makes_node_suspect() {
 /// The last batch is acknowledged but above the recorded fsync position. It proves that the earlier batches were
 /// synced, but corruption within it looks like a write that was never acknowledged. This is the known limitation.
 #[test]
-fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous() {
-    let sample = sample(&[1, 2, 3], false);
+fn torn_tail_above_checkpoint_is_truncated_and_only_last_batch_is_ambiguous() {
+    let sample = sample_data_dir(&[1, 2, 3], false);
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
     };
-    assert_eq!(sample.open_outcome(|_| ()), OpenOutcome::Whole);
+    assert_eq!(sample.open_outcome(|_| ()), OpenOutcome::Intact);
     assert_eq!(
         sample.open_outcome(|b| b[second + 60] ^= 1),
         OpenOutcome::Suspect,
@@ -196,15 +196,15 @@ fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous
     );
     assert_eq!(
         sample.open_outcome(|b| b.truncate(third + 60)),
-        OpenOutcome::Silent { last: 9 }
+        OpenOutcome::SilentLoss { last: 9 }
     );
     assert_eq!(
         sample.open_outcome(|b| b[end - 1] = 0),
-        OpenOutcome::Silent { last: 9 }
+        OpenOutcome::SilentLoss { last: 9 }
     );
     let dir = sample.corrupted_copy(|b| b.truncate(third + 60));
     let opened = open(dir.path()).unwrap();
-    let Some(Finding::TornTail { offset, copy, .. }) = opened.findings.first() else {
+    let Some(RecoveryFinding::TornTail { offset, copy, .. }) = opened.findings.first() else {
         panic!("the cut is told: {:?}", opened.findings)
     };
     assert_eq!(*offset as usize, third);
@@ -221,26 +221,27 @@ fn torn_tail_above_synced_position_is_truncated_and_only_last_batch_is_ambiguous
 /// the preceding data was synced. So an acknowledged batch above the recorded fsync position must not be mistaken for a
 /// torn write.
 #[test]
-fn corrupt_sequence_number_above_synced_position_is_not_torn_tail() {
-    let sample = sample(&[1, 2, 3], false);
+fn corrupt_sequence_number_above_checkpoint_is_not_torn_tail() {
+    let sample = sample_data_dir(&[1, 2, 3], false);
     for batch in &sample.batches[..3] {
         for bit in 0..64 {
             let outcome = sample.open_outcome(|b| b[batch + 5 + bit / 8] ^= 1 << (bit % 8));
             let is_last = *batch == sample.batches[2];
-            // In the last batch, the flip either preserves the order or falls under the known limitation.
-            let limit = is_last && outcome == OpenOutcome::Silent { last: 9 };
+            // In the last batch, a bit flip in the sequence number either preserves the order or is indistinguishable
+            // from a torn write.
+            let limit = is_last && outcome == OpenOutcome::SilentLoss { last: 9 };
             assert!(
-                matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect) || limit,
+                matches!(outcome, OpenOutcome::Intact | OpenOutcome::Suspect) || limit,
                 "batch at {batch}, bit {bit}: {outcome:?}"
             );
         }
     }
 }
 
-/// A wrong sequence number in the only batch of a new journal: an intact batch is not a torn write.
+/// A wrong sequence number in the only batch of a new fjall journal file: an intact batch is not a torn write.
 #[test]
 fn out_of_order_batch_after_rotation_is_corruption() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let [_, second, third, end] = sample.batches[..] else {
         panic!("three batches")
@@ -248,16 +249,16 @@ fn out_of_order_batch_after_rotation_is_corruption() {
     let dir = temp_dir();
     std::fs::write(dir.path().join("0.jnl"), &bytes[..third]).unwrap();
     std::fs::write(dir.path().join("1.jnl"), &bytes[third..end]).unwrap();
-    assert!(!scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(!scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
     std::fs::write(dir.path().join("1.jnl"), &bytes[second..third]).unwrap();
-    assert!(scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
 }
 
-/// Flips each bit of the journal and runs only the scanner. Each flip is either detected or does not affect the data
-/// read.
+/// Flips each bit of the fjall journal file and runs only the journal scanner. Each flip is either detected or does not
+/// affect the data read.
 #[test]
 fn scanner_detects_every_journal_bit_flip() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let whole = scan(&bytes);
     assert!(whole.bad.is_none());
@@ -297,23 +298,24 @@ fn scanner_detects_every_journal_bit_flip() {
     );
 }
 
-/// Opens the data directory after a sample of the same bit flips. Entries are never lost or changed silently.
+/// Opens the data directory after flipping a sample of the fjall journal's bits. Entries are never lost or changed
+/// silently.
 #[test]
-fn bit_flips_below_synced_position_never_lose_data_silently() {
-    let sample = sample(&[1, 2, 3], true);
+fn bit_flips_below_checkpoint_never_lose_data_silently() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for byte in (0..length).step_by(23) {
         let outcome = sample.open_outcome(|bytes| bytes[byte] ^= 1 << (byte % 8));
         assert!(
-            matches!(outcome, OpenOutcome::Whole | OpenOutcome::Suspect),
+            matches!(outcome, OpenOutcome::Intact | OpenOutcome::Suspect),
             "byte {byte}: {outcome:?}"
         );
     }
 }
 
 #[test]
-fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
-    let sample = sample(&[1, 2, 3], true);
+fn zeroed_sector_below_checkpoint_is_detected_as_data_loss() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let length = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal)).len();
     for sector in 0..length.div_ceil(512) {
         let outcome = sample.open_outcome(|bytes| {
@@ -326,12 +328,12 @@ fn zeroed_sector_below_synced_position_is_detected_as_data_loss() {
 
 #[test]
 fn suspected_data_loss_survives_restarts_until_cleared() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let since = open(dir.path()).unwrap().recovered.suspicion;
     assert_eq!(since, Some(Boot(2)));
-    // After a leader has resent the lost entries and after two restarts, the node is still suspect (possible data
-    // loss), with the same boot number in its suspect state.
+    // After a leader has resent the lost entries and after two restarts, the node still reports possible data loss,
+    // with the same restart counter.
     let mut node = Node::open(dir.path());
     node.append(1, &[b"refilled", b"refilled", b"refilled", b"refilled"])
         .unwrap();
@@ -348,11 +350,11 @@ fn suspected_data_loss_survives_restarts_until_cleared() {
     assert_eq!(node.recovered.suspicion, None);
 }
 
-/// The Raft core can detect data loss that the storage cannot. It then marks the node as suspect from this process
-/// start on.
+/// The Raft core can detect data loss that the storage cannot. It then persists a data loss flag with the current
+/// restart counter.
 #[test]
 fn data_loss_detected_by_core_is_persisted() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let mut node = Node::open(sample.dir.path());
     assert_eq!(node.recovered.suspicion, None);
     node.persist(Persist {
@@ -372,11 +374,11 @@ fn data_loss_detected_by_core_is_persisted() {
     assert_eq!(open(sample.dir.path()).unwrap().recovered.suspicion, None);
 }
 
-/// A suspect node (one with possible data loss) that loses more data must catch up again. Its suspect state gets a new
-/// boot number, so that a leader that was about to clear the old state starts over.
+/// A node flagged for possible data loss that loses more data must catch up again. The flag gets a new restart counter,
+/// so that a leader that was about to clear the old flag starts over.
 #[test]
-fn additional_data_loss_renews_suspect_state() {
-    let sample = sample(&[1, 2, 3], true);
+fn additional_data_loss_renews_data_loss_flag() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     let mut node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, Some(Boot(2)));
@@ -389,13 +391,13 @@ fn additional_data_loss_renews_suspect_state() {
     assert_eq!(opened.recovered.suspicion, Some(Boot(3)), "{:?}", opened.findings);
     assert_eq!(opened.identity.boot, Boot(3));
     drop(opened);
-    // Without additional loss, the boot number in the suspect state stays the same.
+    // Without additional loss, the restart counter in the data loss flag stays the same.
     assert_eq!(open(dir.path()).unwrap().recovered.suspicion, Some(Boot(3)));
 }
 
 #[test]
-fn suspect_state_survives_one_corrupt_mark_file_slot() {
-    let sample = sample(&[1, 2, 3], true);
+fn data_loss_flag_survives_one_corrupt_checkpoint_file_slot() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     for slot in 0..2 {
         let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
         assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
@@ -408,7 +410,7 @@ fn suspect_state_survives_one_corrupt_mark_file_slot() {
 
 #[test]
 fn suspected_data_loss_is_persisted_before_truncation() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let second = sample.batches[1];
     let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
     let path = dir.path().to_owned();
@@ -416,7 +418,8 @@ fn suspected_data_loss_is_persisted_before_truncation() {
     let log = seen.clone();
     let faults = storage::fault::Faults::new(move |point| {
         if point == storage::fault::FailPoint::JournalCut {
-            let Slots::Read { mark, .. } = Slots::read(&path.join("mark")).unwrap() else {
+            let CheckpointSlots::Read { mark, .. } = CheckpointSlots::read(&path.join("mark")).unwrap()
+            else {
                 panic!("no mark")
             };
             log.lock().unwrap().push(mark.suspicion);
@@ -434,8 +437,8 @@ fn suspected_data_loss_is_persisted_before_truncation() {
 }
 
 #[test]
-fn suspect_single_node_starts_only_after_accept_loss() {
-    let sample = sample(&[1], true);
+fn single_node_with_data_loss_starts_only_after_accept_loss() {
+    let sample = sample_data_dir(&[1], true);
     let third = sample.batches[2];
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(third + 60));
     for _ in 0..2 {
@@ -443,7 +446,7 @@ fn suspect_single_node_starts_only_after_accept_loss() {
             panic!("a lone suspect serves")
         };
         assert!(
-            matches!(error, OpenError::LoneSuspect { since: Boot(2), .. }),
+            matches!(error, OpenError::SingleNodeSuspect { since: Boot(2), .. }),
             "{error}"
         );
         assert!(
@@ -452,7 +455,7 @@ fn suspect_single_node_starts_only_after_accept_loss() {
         );
     }
     let seen = storage::recover::inspect(dir.path()).unwrap();
-    assert!(seen.lone);
+    assert!(seen.is_only_voter);
     assert!(seen.to_string().contains("SUSPECT"), "{seen}");
     let report = storage::recover::accept_loss(dir.path(), storage::StateLayout::default()).unwrap();
     assert_eq!(
@@ -467,14 +470,17 @@ fn suspect_single_node_starts_only_after_accept_loss() {
 
 #[test]
 fn single_node_starts_once_newest_log_is_restored() {
-    let sample = sample(&[1], true);
+    let sample = sample_data_dir(&[1], true);
     let third = sample.batches[2];
     let mut whole = Vec::new();
     let dir = sample.corrupted_copy(|bytes| {
         whole.clone_from(bytes);
         bytes.truncate(third);
     });
-    assert!(matches!(open(dir.path()), Err(OpenError::LoneSuspect { .. })));
+    assert!(matches!(
+        open(dir.path()),
+        Err(OpenError::SingleNodeSuspect { .. })
+    ));
     write_sparse(&dir.path().join("wal").join(&sample.journal), &whole, 64 << 20);
     let recovered = open(dir.path()).unwrap().recovered;
     assert_eq!((recovered.suspicion, recovered.last.index), (None, Index(13)));
@@ -482,7 +488,7 @@ fn single_node_starts_once_newest_log_is_restored() {
 
 #[test]
 fn single_node_does_not_truncate_corruption_without_operator() {
-    let sample = sample(&[1], true);
+    let sample = sample_data_dir(&[1], true);
     let second = sample.batches[1];
     let dir = sample.corrupted_copy(|bytes| bytes[second + 60] ^= 1);
     let before = read_without_trailing_zeros(&dir.path().join("wal").join(&sample.journal));
@@ -499,7 +505,7 @@ fn single_node_does_not_truncate_corruption_without_operator() {
 
 #[test]
 fn force_single_makes_member_only_voter_of_new_cluster() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let dir = sample.corrupted_copy(|bytes| bytes.truncate(bytes.len() - 20));
     assert_eq!(open_outcome(dir.path()), OpenOutcome::Suspect);
     let report = storage::recover::force_single_node(
@@ -538,9 +544,9 @@ fn force_single_records_former_cluster() {
 }
 
 #[test]
-fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
-    // A data directory copied before other members joined is also restored by them, so it is not treated as a single
-    // node.
+fn stale_data_dir_copy_is_data_loss_and_gets_unused_restart_counter() {
+    // Even a copy from before other members joined is not treated as a single node, because those members can
+    // restore its data.
     for members in [&[1][..], &[1, 2, 3]] {
         let dir = temp_dir();
         init_data_dir(dir.path(), members);
@@ -556,7 +562,7 @@ fn stale_data_dir_copy_is_suspect_and_gets_unused_boot_number() {
 }
 
 #[test]
-fn single_node_without_mark_and_log_gets_unused_boot_number() {
+fn single_node_without_checkpoint_and_log_gets_unused_restart_counter() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let mut node = Node::open(dir.path());
@@ -584,7 +590,7 @@ fn only_voter_keeps_membership_after_losing_log() {
     node.apply_through_index(2);
     node.tables.sync().unwrap();
     node.close();
-    // The entry that makes it the only voter is not in the state yet.
+    // The entry that makes this node the only voter is not in the state yet.
     storage::recover::force_single_node(
         dir.path(),
         storage::ClusterId(0xd2),
@@ -600,14 +606,14 @@ fn only_voter_keeps_membership_after_losing_log() {
 }
 
 #[test]
-fn every_bit_flip_in_mark_file_is_detected() {
+fn every_bit_flip_in_checkpoint_file_is_detected() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1, 2, 3]);
     Node::open(dir.path()).close();
     let good = std::fs::read(dir.path().join("mark")).unwrap();
-    let Slots::Read {
+    let CheckpointSlots::Read {
         mark, one_bad: false, ..
-    } = Slots::parse(&good)
+    } = CheckpointSlots::parse(&good)
     else {
         panic!("two good slots")
     };
@@ -615,11 +621,11 @@ fn every_bit_flip_in_mark_file_is_detected() {
         for bit in 0..SLOT_BYTES * 8 {
             let mut bytes = good.clone();
             bytes[slot * SLOT_STRIDE as usize + bit / 8] ^= 1 << (bit % 8);
-            let Slots::Read {
+            let CheckpointSlots::Read {
                 mark: found,
                 one_bad: true,
                 ..
-            } = Slots::parse(&bytes)
+            } = CheckpointSlots::parse(&bytes)
             else {
                 panic!("slot {slot} bit {bit} passed")
             };
@@ -629,8 +635,8 @@ fn every_bit_flip_in_mark_file_is_detected() {
 }
 
 #[test]
-fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
-    let sample = sample(&[1, 2, 3], false);
+fn corrupt_checkpoint_slot_is_repaired_but_means_data_loss_with_torn_tail() {
+    let sample = sample_data_dir(&[1, 2, 3], false);
     let third = sample.batches[2];
     let spoil = |dir: &Path| {
         let mut bytes = std::fs::read(dir.join("mark")).unwrap();
@@ -641,7 +647,7 @@ fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
     spoil(dir.path());
     let opened = open(dir.path()).unwrap();
     assert_eq!(opened.recovered.suspicion, None);
-    assert!(opened.findings.contains(&Finding::MarkSlot));
+    assert!(opened.findings.contains(&RecoveryFinding::MarkSlot));
     drop(opened);
     assert!(
         open(dir.path()).unwrap().findings.is_empty(),
@@ -654,13 +660,13 @@ fn corrupt_slot_is_repaired_but_means_data_loss_with_torn_tail() {
 }
 
 #[test]
-fn missing_mark_file_makes_member_suspect_and_stops_single_node() {
+fn missing_checkpoint_file_flags_data_loss_on_member_and_stops_single_node() {
     for ids in [&[1u64][..], &[1, 2, 3]] {
         for lose in [
             |path: &Path| std::fs::remove_file(path),
             |path: &Path| std::fs::write(path, [0; 8192]),
         ] {
-            let sample = sample(ids, true);
+            let sample = sample_data_dir(ids, true);
             lose(&sample.dir.path().join("mark")).unwrap();
             if ids.len() == 1 {
                 let error = open(sample.dir.path()).err().expect("it may have lost its end");
@@ -684,9 +690,9 @@ fn conflicting_votes_in_one_term_are_rejected() {
     node.vote(4, 2).unwrap();
     copy_directory(dir.path(), copy.path());
     node.close();
-    // Use the file `mark`, with its vote, from a different history of the same node.
-    let slots = Slots::read(&copy.path().join("mark")).unwrap();
-    let Slots::Read {
+    // Use the log checkpoint file, with its vote, from a different history of the same node.
+    let slots = CheckpointSlots::read(&copy.path().join("mark")).unwrap();
+    let CheckpointSlots::Read {
         mut mark, sequence, ..
     } = slots
     else {
@@ -696,21 +702,21 @@ fn conflicting_votes_in_one_term_are_rejected() {
     let mut bytes = vec![0; 8192];
     for (slot, sequence) in [(0, sequence), (1, sequence + 1)] {
         let at = slot * SLOT_STRIDE as usize;
-        bytes[at..at + SLOT_BYTES].copy_from_slice(&storage::mark::encode_slot(sequence, &mark));
+        bytes[at..at + SLOT_BYTES].copy_from_slice(&storage::checkpoint::encode_slot(sequence, &mark));
     }
     std::fs::write(copy.path().join("mark"), bytes).unwrap();
     let Err(error) = open(copy.path()) else {
         panic!("two votes")
     };
     assert!(
-        matches!(error, OpenError::TwoVotes { term: Term(4), .. }),
+        matches!(error, OpenError::ConflictingVotes { term: Term(4), .. }),
         "{error}"
     );
 }
 
 #[test]
-fn log_truncated_below_applied_position_is_reset_and_suspect() {
-    let sample = sample(&[1, 2, 3], true);
+fn log_truncated_below_applied_position_is_reset_and_flagged_as_data_loss() {
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample.dir.path());
     node.apply_through_index(13);
     node.tables.sync().unwrap();
@@ -739,9 +745,9 @@ fn log_truncated_below_applied_position_is_reset_and_suspect() {
 }
 
 #[test]
-fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
-    // `wal/` is missing: the node is suspect, and the log starts at the applied position.
-    let sample_a = sample(&[1, 2, 3], true);
+fn lost_databases_are_reported_or_rebuilt_never_silently_empty() {
+    // `wal/` is missing: the node reports possible data loss, and the log starts at the applied position.
+    let sample_a = sample_data_dir(&[1, 2, 3], true);
     let node = Node::open(sample_a.dir.path());
     node.apply_through_index(8);
     node.tables.sync().unwrap();
@@ -751,8 +757,8 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     assert!(opened.recovered.suspicion.is_some());
     assert_eq!(opened.recovered.last.index, Index(8));
     drop(opened);
-    // `state/` is missing, but the log is complete: the log is replayed, and the node is not suspect.
-    let sample_b = sample(&[1, 2, 3], true);
+    // `state/` is missing, but the log is complete: the log is replayed, and the node reports no data loss.
+    let sample_b = sample_data_dir(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_b.dir.path().join("state")).unwrap();
     let opened = open(sample_b.dir.path()).unwrap();
     assert_eq!(
@@ -761,7 +767,7 @@ fn lost_databases_are_suspect_or_rebuilt_never_silently_empty() {
     );
     drop(opened);
     // A fjall manifest is missing: however fjall handles that, the loss must not be silent.
-    let sample_c = sample(&[1, 2, 3], true);
+    let sample_c = sample_data_dir(&[1, 2, 3], true);
     std::fs::remove_dir_all(sample_c.dir.path().join("wal/keyspaces/0")).unwrap();
     assert_eq!(open_outcome(sample_c.dir.path()), OpenOutcome::Suspect);
 }
@@ -772,23 +778,23 @@ fn missing_journal_is_corruption() {
     for number in [3, 5] {
         std::fs::write(dir.path().join(format!("{number}.jnl")), []).unwrap();
     }
-    assert!(scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
     std::fs::write(dir.path().join("4.jnl"), []).unwrap();
-    assert!(!scan_journals(dir.path(), Database::Wal).unwrap().is_damaged());
+    assert!(!scan_journals(dir.path(), DatabaseKind::Wal).unwrap().is_damaged());
 }
 
 #[test]
 fn corrupt_sealed_journal_is_detected_in_both_databases() {
-    let sample = sample(&[1, 2, 3], true);
+    let sample = sample_data_dir(&[1, 2, 3], true);
     let bytes = read_without_trailing_zeros(&sample.dir.path().join("wal").join(&sample.journal));
     let dir = temp_dir();
     std::fs::write(dir.path().join("0.jnl"), &bytes[..bytes.len() - 3]).unwrap();
     let newest = |database| scan_journals(dir.path(), database).unwrap();
-    assert!(!newest(Database::Wal).is_damaged());
-    assert!(!newest(Database::State).is_damaged());
+    assert!(!newest(DatabaseKind::Wal).is_damaged());
+    assert!(!newest(DatabaseKind::State).is_damaged());
     std::fs::write(dir.path().join("1.jnl"), []).unwrap();
-    assert!(newest(Database::Wal).is_damaged());
-    assert!(newest(Database::State).is_damaged());
+    assert!(newest(DatabaseKind::Wal).is_damaged());
+    assert!(newest(DatabaseKind::State).is_damaged());
 }
 
 #[test]
@@ -801,10 +807,10 @@ fn scanner_terminates_on_arbitrary_input() {
         let bytes: Vec<u8> = (0..length)
             .map(|_| [0, 1, 1, 2, 3, 4, 255][random.random_range(0..7)])
             .collect();
-        let Scan { valid_bytes, .. } = scan(&bytes);
+        let JournalScan { valid_bytes, .. } = scan(&bytes);
         assert!(valid_bytes <= length as u64, "seed {seed} round {round}");
     }
-    // Nested start markers: the worst case for a search at every offset.
+    // Nested batch start markers: the worst case for a search at every offset.
     let mut bytes = Vec::new();
     while bytes.len() < 1 << 20 {
         bytes.push(1);

@@ -31,31 +31,31 @@ struct AcknowledgedState {
 struct CrashImage {
     point: FailPoint,
     dir: PathBuf,
-    promise: AcknowledgedState,
+    acknowledged: AcknowledgedState,
 }
 
 /// Copies the data directory at each failpoint.
 struct CrashImageRecorder {
     source: PathBuf,
-    album: PathBuf,
-    promise: Arc<Mutex<AcknowledgedState>>,
+    images_dir: PathBuf,
+    acknowledged: Arc<Mutex<AcknowledgedState>>,
     images: Arc<Mutex<Vec<CrashImage>>>,
 }
 
 impl CrashImageRecorder {
     fn new(source: &Path, album: &Path) -> CrashImageRecorder {
-        let (promise, images) = Default::default();
+        let (acknowledged, images) = Default::default();
         CrashImageRecorder {
             source: source.to_owned(),
-            album: album.to_owned(),
-            promise,
+            images_dir: album.to_owned(),
+            acknowledged,
             images,
         }
     }
 
     fn faults(&self) -> Faults {
-        let (source, album) = (self.source.clone(), self.album.clone());
-        let (promise, images) = (self.promise.clone(), self.images.clone());
+        let (source, album) = (self.source.clone(), self.images_dir.clone());
+        let (promise, images) = (self.acknowledged.clone(), self.images.clone());
         Faults::new(move |point| {
             let mut images = images.lock().unwrap();
             let dir = album.join(images.len().to_string());
@@ -63,19 +63,19 @@ impl CrashImageRecorder {
             images.push(CrashImage {
                 point,
                 dir,
-                promise: promise.lock().unwrap().clone(),
+                acknowledged: promise.lock().unwrap().clone(),
             });
             Ok(())
         })
     }
 
     fn update_acknowledged(&self, change: impl FnOnce(&mut AcknowledgedState)) {
-        change(&mut self.promise.lock().unwrap());
+        change(&mut self.acknowledged.lock().unwrap());
     }
 }
 
-/// Opens an image twice (the first open repairs it, the second must find nothing to repair), and compares it with the
-/// state that was acknowledged when it was taken.
+/// Opens a crash image twice (the first open repairs it, the second must find nothing to repair), and
+/// compares it with the state that was acknowledged when it was taken.
 fn check_crash_image(image: &CrashImage, name: &str) {
     for round in ["first", "second"] {
         let name = format!("{name}, {round} open");
@@ -83,8 +83,11 @@ fn check_crash_image(image: &CrashImage, name: &str) {
         assert_eq!(opened.recovered.suspicion, None, "{name}: {:?}", opened.findings);
         let node = Node::start(opened);
         let first = node.reader.first_index().0;
-        for (index, payload) in &image.promise.entries {
-            let may_be_cut = image.promise.truncating_from.is_some_and(|from| *index >= from);
+        for (index, payload) in &image.acknowledged.entries {
+            let may_be_cut = image
+                .acknowledged
+                .truncating_from
+                .is_some_and(|from| *index >= from);
             if *index < first || may_be_cut {
                 continue;
             }
@@ -93,7 +96,7 @@ fn check_crash_image(image: &CrashImage, name: &str) {
             assert_eq!(entries[0].payload, payload, "{name}: entry {index}");
         }
         let hard_state = node.recovered.hard_state;
-        let (term, vote) = image.promise.vote;
+        let (term, vote) = image.acknowledged.vote;
         assert!(hard_state.term >= Term(term), "{name}: the term went back");
         if hard_state.term == Term(term) && vote.is_some() {
             assert_eq!(hard_state.vote, vote.map(NodeId), "{name}: the vote is forgotten");
@@ -127,7 +130,8 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     }
     node.vote(2, 3).unwrap();
     camera.update_acknowledged(|promise| promise.vote = (2, Some(3)));
-    // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (R44).
+    // Let the recorded fsync position reach the end of the log, so that the truncation goes below it (see
+    // `Bug::R44`).
     camera.update_acknowledged(|promise| promise.truncating_from = Some(3));
     let truncate_from = Some(node.prepare_truncation(3));
     let entries = node.next_entries(3, &[b"over", b"written"]);
@@ -158,11 +162,11 @@ fn run_workload(node: &mut Node, camera: &CrashImageRecorder) {
     })
     .unwrap();
     node.apply_through_index(4);
-    let made = node
+    let created = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();
-    assert_eq!(made.last.index, Index(4));
+    assert_eq!(created.last.index, Index(4));
     node.tables.sync().unwrap();
     let compact_to = Some(node.log_position(3));
     node.persist(Persist {
@@ -253,7 +257,7 @@ fn check_torn_writes(before: &CrashImage, after: &CrashImage, scratch: &Path) ->
         let image = CrashImage {
             point: after.point,
             dir: scratch.to_owned(),
-            promise: before.promise.clone(),
+            acknowledged: before.acknowledged.clone(),
         };
         check_crash_image(&image, &name);
     }
@@ -267,7 +271,7 @@ fn state_with_reordered_pages_is_restored_from_log() {
     let mut node = Node::open(dir.path());
     for round in 0..4u64 {
         node.append(1, &[&[b'a' + round as u8; 700]]).unwrap();
-        node.apply_journaled_through_index(round + 2);
+        node.apply_via_fjall_journal(round + 2);
     }
     node.close();
     let journal = newest_journal(&dir.path().join("state"));
@@ -314,7 +318,7 @@ fn failed_write_is_fatal_and_stops_completions() {
     for point in points {
         let dir = temp_dir();
         init_data_dir(dir.path(), &[1]);
-        // Opening also passes the failpoints of the file `mark`, so the fault is armed only afterwards.
+        // Opening also passes the failpoints of the log checkpoint file, so the fault is armed only afterwards.
         let visits = Arc::new(std::sync::atomic::AtomicUsize::new(0));
         let counter = visits.clone();
         let armed = Arc::new(std::sync::atomic::AtomicBool::new(false));
@@ -376,7 +380,7 @@ fn initialization_survives_crash_at_every_step() {
                     .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
                     .unwrap();
             }
-            storage::InitStage::Begun { incarnation, .. } => {
+            storage::InitStage::Started { incarnation, .. } => {
                 assert_eq!(incarnation, crate::support::INCARNATION);
                 directory
                     .finish_init(crate::support::CLUSTER, Some(&members(&[1])))
@@ -397,14 +401,14 @@ fn initialization_survives_crash_at_every_step() {
 }
 
 #[test]
-fn entries_above_synced_position_are_rewritten_before_sending() {
+fn entries_above_checkpoint_are_rewritten_before_sending() {
     let (dir, album) = (temp_dir(), temp_dir());
     init_data_dir(dir.path(), &[1]);
     let camera = CrashImageRecorder::new(dir.path(), album.path());
     let mut node = Node::open_with_faults(dir.path(), camera.faults());
     node.append(1, &[b"above the mark"]).unwrap();
     node.close();
-    // The image just after the commit, when the entry is above the recorded fsync position.
+    // The crash image just after the commit, when the entry is above the recorded fsync position.
     let images = camera.images.lock().unwrap();
     let image = images
         .iter()
@@ -461,12 +465,13 @@ fn both_copies_of_vote_are_durable_before_sending() {
     copy_directory(dir.path(), &album.path().join("answered"));
     node.close();
     let answered = album.path().join("answered");
-    let Ok(storage::mark::Slots::Read { mark, .. }) = storage::mark::Slots::read(&answered.join("mark"))
+    let Ok(storage::checkpoint::CheckpointSlots::Read { mark, .. }) =
+        storage::checkpoint::CheckpointSlots::read(&answered.join("mark"))
     else {
         panic!("no mark");
     };
     assert_eq!((mark.term, mark.vote), (Term(7), Some(NodeId(2))));
-    // The vote is stored twice: the log still has it when the file `mark` is one write behind, and vice versa.
+    // The vote is stored twice: the log still has it when the log checkpoint file is one write behind, and vice versa.
     for image in camera
         .images
         .lock()

@@ -10,7 +10,7 @@ use std::path::{Path, PathBuf};
 use bytes::Bytes;
 use raft::{Checksum, Entry, EntryId, EntryKind, Index, LogBase, NodeId, Persist, Term};
 use storage::codec::{CodecError, HEADER_BYTES, decode, decode_slice, encode};
-use storage::mark::{Mark, decode_slot, encode_slot};
+use storage::checkpoint::{LogCheckpoint, decode_slot, encode_slot};
 use storage::{ClusterId, InitStage, Table};
 
 use crate::support::{Node, init_data_dir, members, read_sparse, temp_dir, write_sparse};
@@ -20,7 +20,7 @@ fn entry(payload: &'static [u8]) -> Entry {
         term: Term(3),
         index: Index(0x0102),
     };
-    Entry::seal(
+    Entry::with_checksum(
         id,
         EntryKind::Command,
         Bytes::from_static(payload),
@@ -77,8 +77,8 @@ fn every_record_bit_flip_and_truncation_is_detected() {
 }
 
 #[test]
-fn mark_slot_matches_golden_bytes() {
-    let mark = Mark {
+fn checkpoint_slot_matches_golden_bytes() {
+    let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0x11)),
         node_id: NodeId(2),
         incarnation: raft::Incarnation(3),
@@ -128,8 +128,8 @@ fn write_fixture_directory(dir: &Path) {
     let mut node = Node::open(dir);
     node.append(1, &[b"two", b"three", b"four"]).unwrap();
     node.vote(2, 1).unwrap();
-    // Data directories of the first versions also have state rows in fjall's journal.
-    node.apply_journaled_through_index(4);
+    // Data directories of early rnacos versions also have state rows in fjall's journal.
+    node.apply_via_fjall_journal(4);
     node.snapshots
         .create_from_view(&node.tables.view(), &members(&[1]))
         .unwrap();
@@ -227,8 +227,8 @@ fn directories_of_every_version_open() {
     check_fixture_directory(dir.path(), "v1");
 }
 
-/// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A
-/// journal is 64 MiB of mostly zeros, so only its content and its length are kept.
+/// Packs a directory into one file: for each entry, a line `path length content`, followed by that many bytes. A fjall
+/// journal file is 64 MiB of mostly zeros, so only its content and its length are kept.
 fn pack_directory(dir: &Path) -> Vec<u8> {
     let mut archive = Vec::new();
     let mut dirs = vec![dir.to_owned()];
@@ -284,8 +284,8 @@ fn scanner_parses_fjall_journals() {
     let dir = temp_dir();
     write_fixture_directory(dir.path());
     for (name, database) in [
-        ("wal", storage::journal::Database::Wal),
-        ("state", storage::journal::Database::State),
+        ("wal", storage::journal::DatabaseKind::Wal),
+        ("state", storage::journal::DatabaseKind::State),
     ] {
         let scan = storage::journal::scan_journals(&dir.path().join(name), database).unwrap();
         assert!(

@@ -86,7 +86,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
     assert_eq!(read(2, 6, 330).unwrap(), [2, 3], "164 bytes each");
     assert_eq!(read(3, 6, 1).unwrap(), [3], "at least one");
     assert!(
-        matches!(read(6, 9, usize::MAX), Err(ReadError::Gone { .. })),
+        matches!(read(6, 9, usize::MAX), Err(ReadError::Compacted { .. })),
         "not there yet"
     );
     node.apply_through_index(3);
@@ -104,7 +104,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
     let gone = node.reader.entries(Index(3)..Index(5), usize::MAX);
     assert!(matches!(
         gone,
-        Err(ReadError::Gone {
+        Err(ReadError::Compacted {
             asked: Index(3),
             first: Index(4)
         })
@@ -121,7 +121,7 @@ fn reader_limits_bytes_and_reports_compacted_entries() {
 }
 
 #[test]
-fn queued_persists_share_sync_and_complete_in_order() {
+fn queued_writes_share_fsync_and_complete_in_order() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     // The first commit waits until everything else is queued.
@@ -228,7 +228,7 @@ fn space_is_reported_at_startup_and_on_change() {
         (2_000, DiskSpaceLevel::Ample),
     ] {
         free.store(bytes, Ordering::SeqCst);
-        // The free space is measured before each append. The core decides which entries to accept.
+        // The free space is measured before each append. The Raft core decides which entries to accept.
         let entries = node.next_entries(1, &[b"x"]);
         node.submit(Persist {
             entries,
@@ -294,8 +294,8 @@ fn log_compaction_frees_disk_space() {
     }
     node.close();
     let bytes = crate::support::allocated_bytes(&dir.path().join("wal"));
-    // Allows for 16 MiB of live entries, two journals of 64 MiB, memtables being flushed, and tables waiting to be
-    // dropped.
+    // Allows for 16 MiB of live entries, two fjall journal files of 64 MiB, memtables being flushed, and tables waiting
+    // to be dropped.
     assert!(bytes < 240 << 20, "{} MiB", bytes >> 20);
     let node = Node::open(dir.path());
     assert_eq!(node.recovered.suspicion, None);

@@ -138,7 +138,7 @@ fn install_is_finished_or_restarted_after_crash_at_any_step() {
     install_with_crashes(5);
 }
 
-/// The first versions replaced rows in many steps. An installation that they left unfinished is completed from the
+/// Early rnacos versions replaced rows in many steps. An installation that they left unfinished is completed from the
 /// snapshot file.
 #[test]
 fn install_started_by_earlier_version_is_finished() {
@@ -224,7 +224,7 @@ fn install_with_crashes(last: u64) {
 }
 
 #[test]
-fn state_behind_log_without_snapshot_makes_node_suspect() {
+fn state_behind_log_without_snapshot_is_reported_as_data_loss() {
     let (dir, node, meta) = node_with_snapshot();
     node.tables.sync().unwrap();
     node.close();
@@ -237,7 +237,8 @@ fn state_behind_log_without_snapshot_makes_node_suspect() {
     })
     .unwrap();
     node.close();
-    // The state is lost, but the log continues from the snapshot: the state is rebuilt, and the node is not suspect.
+    // The state is lost, but the log continues from the snapshot: the state is rebuilt, and the node reports no data
+    // loss.
     std::fs::remove_dir_all(dir.path().join("state")).unwrap();
     let opened = open(dir.path()).unwrap();
     assert_eq!(
@@ -352,25 +353,25 @@ fn corrupt_incoming_snapshot_is_rejected_and_retry_succeeds() {
     let here = answer(Body::SnapshotReply(SnapshotReply {
         last: meta.last,
         next_offset: meta.size_bytes,
-        asked: None,
+        chunk_offset: None,
         installed: None,
     }));
     let other = answer(Body::Heartbeat(Heartbeat {
         commit: Index(0),
         round: 1,
-        held: None,
-        everywhere: Index(0),
+        last_acknowledged: None,
+        min_match_index: Index(0),
     }));
     node.submit(Persist {
         chunk: Some(last.clone()),
         then_send: vec![here, other.clone()],
         ..Persist::default()
     });
-    let refused = node.wait_for_completion(|completion| match completion {
+    let rejected = node.wait_for_completion(|completion| match completion {
         WriterEvent::SnapshotRefused { meta, .. } => Some(meta),
         _ => None,
     });
-    assert_eq!(refused, meta);
+    assert_eq!(rejected, meta);
     let sent = node.wait_for_completion(|completion| match completion {
         WriterEvent::Persisted { then_send, .. } => Some(then_send),
         _ => None,

@@ -56,7 +56,7 @@ fn apply(node: &mut Node, number: u64, value: Option<Bytes>) {
     batch.commit(node.last).unwrap();
 }
 
-/// Waits for the next report of the space level while the writer is idle.
+/// Waits for the next report of the disk space level while the writer is idle.
 fn next_space_report(node: &Node) -> DiskSpaceLevel {
     node.wait_for_completion(|completion| match completion {
         WriterEvent::Space(space) => Some(space),
@@ -124,7 +124,7 @@ fn deleted_rows_free_space_on_small_volume() {
 }
 
 #[test]
-fn runs_of_large_row_do_not_accumulate() {
+fn old_versions_of_large_row_do_not_accumulate() {
     const RUNS: u64 = 24;
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
@@ -157,7 +157,7 @@ fn deleted_rows_free_space_on_large_volume() {
 }
 
 #[test]
-fn run_that_fills_volume_is_removed_and_retried() {
+fn flush_that_fills_volume_is_cleaned_up_and_retried() {
     let dir = temp_dir();
     init_data_dir(dir.path(), &[1]);
     let is_full = Arc::new(AtomicBool::new(true));
@@ -170,7 +170,10 @@ fn run_that_fills_volume_is_removed_and_retried() {
     });
     let mut node = Node::open_with_faults(dir.path(), faults);
     (0..20).for_each(|row| apply(&mut node, row, Some(incompressible_bytes(row, ROW_BYTES))));
-    assert!(matches!(node.tables.sync(), Err(StorageError::NoRoom(_))));
+    assert!(matches!(
+        node.tables.sync(),
+        Err(StorageError::InsufficientSpace(_))
+    ));
     wait_until("the unfinished table is gone", || {
         allocated_bytes(&dir.path().join("state")) < MIB
     });
@@ -213,23 +216,26 @@ fn snapshot_without_space_is_neither_created_nor_received() {
             chunk: Some(chunk(offset)),
             ..Persist::default()
         });
-        let refused = small.wait_for_completion(|completion| match completion {
+        let rejected = small.wait_for_completion(|completion| match completion {
             WriterEvent::SnapshotRefused { reason, .. } => Some(reason),
             WriterEvent::Failed(error) => panic!("the node has failed: {error}"),
             _ => None,
         });
         assert_eq!(
-            matches!(refused, SnapshotRejection::NoRoom(_)),
+            matches!(rejected, SnapshotRejection::InsufficientSpace(_)),
             offset == 0,
-            "{refused}"
+            "{rejected}"
         );
     }
     assert_eq!(unfinished_files(other.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut small);
-    let made = node
+    let created = node
         .snapshots
         .create_from_view(&node.tables.view(), &members(&[1, 2]));
-    assert!(matches!(made, Err(StorageError::NoRoom(_))), "{made:?}");
+    assert!(
+        matches!(created, Err(StorageError::InsufficientSpace(_))),
+        "{created:?}"
+    );
     assert_eq!(unfinished_files(dir.path()), Vec::<PathBuf>::new());
     assert_vote_is_written(&mut node);
 }
@@ -254,12 +260,12 @@ fn removed_data_directory_is_detected() {
             WriterEvent::Failed(error) => Some(error),
             _ => None,
         });
-        assert!(matches!(*error, StorageError::FolderGone { .. }), "{error}");
+        assert!(matches!(*error, StorageError::DirectoryMissing { .. }), "{error}");
     }
 }
 
 /// Stores rows on a volume that other programs then fill. Returns the node and the free bytes that the volume reports.
-fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
+fn node_with_blocked_compaction(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>) {
     init_data_dir(dir, &[1]);
     let free_bytes = Arc::new(AtomicU64::new(10_000 * MIB));
     let reported = Arc::clone(&free_bytes);
@@ -277,7 +283,8 @@ fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>)
         apply(&mut node, row, Some(vec![row as u8; ROW_BYTES].into()));
     }
     node.tables.sync().unwrap();
-    // The reserve is 10 MiB. A run must leave a quarter of it, and a merge half of it.
+    // The free-space reserve is 10 MiB. A flush must leave a quarter of the reserve free, and a compaction must leave
+    // half.
     free_bytes.store(8 * MIB, Ordering::SeqCst);
     while node.has_enough_space() {
         next_space_report(&node);
@@ -285,13 +292,16 @@ fn rows_without_space_for_merge(dir: &Path, rows: u64) -> (Node, Arc<AtomicU64>)
     (node, free_bytes)
 }
 
-/// Stores each deletion as a run until that is rejected, and returns the number of runs. fjall's manifest stores that
-/// number in one byte.
+/// Flushes each deletion as a sorted run until a flush is rejected, and returns the number of runs. fjall's
+/// manifest stores that number in one byte.
 fn delete_until_rejected(node: &mut Node) -> u64 {
     for row in 0..255 {
         apply(node, row, None);
-        if let Err(refused) = node.tables.sync() {
-            assert!(matches!(refused, StorageError::NoRoom(_)), "{refused}");
+        if let Err(rejected) = node.tables.sync() {
+            assert!(
+                matches!(rejected, StorageError::InsufficientSpace(_)),
+                "{rejected}"
+            );
             return row + 1;
         }
     }
@@ -309,18 +319,18 @@ fn assert_rows_stored(node: Node, dir: &Path, rows: u64) {
 }
 
 #[test]
-fn runs_that_cannot_be_merged_wait_for_added_space() {
+fn blocked_compaction_resumes_when_space_is_added() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 400);
+    let (mut node, free_bytes) = node_with_blocked_compaction(dir.path(), 400);
     let deleted = delete_until_rejected(&mut node);
     free_bytes.store(10_000 * MIB, Ordering::SeqCst);
     assert_rows_stored(node, dir.path(), 400 - deleted);
 }
 
 #[test]
-fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
+fn blocked_compaction_resumes_after_enough_deletions() {
     let dir = temp_dir();
-    let (mut node, _) = rows_without_space_for_merge(dir.path(), 400);
+    let (mut node, _) = node_with_blocked_compaction(dir.path(), 400);
     for row in delete_until_rejected(&mut node)..390 {
         apply(&mut node, row, None);
     }
@@ -330,9 +340,9 @@ fn runs_that_cannot_be_merged_wait_for_enough_deletions() {
 }
 
 #[test]
-fn slow_deletions_are_stored_once_merge_fits() {
+fn slow_deletions_are_stored_once_compaction_fits() {
     let dir = temp_dir();
-    let (mut node, free_bytes) = rows_without_space_for_merge(dir.path(), 100);
+    let (mut node, free_bytes) = node_with_blocked_compaction(dir.path(), 100);
     let state = dir.path().join("state");
     let full = allocated_bytes(&state);
     // A check of the volume starts by reporting the free bytes, so the second report follows a complete check.
@@ -347,7 +357,7 @@ fn slow_deletions_are_stored_once_merge_fits() {
         }
         node.tables.durable_position()
     };
-    // The first deletion may be stored before the node knows that it cannot merge.
+    // The first deletion may be stored before the node knows that it has no space to compact.
     delete_slowly(0);
     assert_eq!(delete_slowly(1), delete_slowly(2));
     for row in 3..90 {

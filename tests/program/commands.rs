@@ -2,21 +2,21 @@
 
 mod ai;
 mod ai_files;
-mod copies;
+mod copied_attributes;
 #[cfg(feature = "mysql")]
 mod database;
 mod directory;
 mod limits;
-mod manual;
+mod doc_examples;
 mod migration;
 mod pipes;
 mod results;
-mod rules;
+mod cli_invariants;
 mod run;
-mod sync_base;
-mod targets;
+mod last_synced_state;
+mod mistyped_targets;
 mod tls;
-mod with_users;
+mod auth_server;
 
 use std::fs;
 use std::path::Path;
@@ -51,7 +51,7 @@ fn start_node_with_grpc(dir: &Path, more: &str) -> (Node, u16) {
 }
 
 /// Waits until the HTTP port in the settings is free, and returns it.
-fn free_port(dir: &Path) -> u16 {
+fn wait_for_free_http_port(dir: &Path) -> u16 {
     let settings = fs::read_to_string(dir.join("env")).expect("settings");
     let port = settings
         .lines()
@@ -107,7 +107,7 @@ fn backup_during_writes_is_consistent() {
     fs::rename(dir.join("db2"), dir.join("db1")).expect("a folder can be moved");
     fs::remove_dir_all(dir.join("db")).expect("it is there");
     fs::rename(dir.join("db1"), dir.join("db")).expect("a folder can be moved");
-    let again = Node::start(dir, "env", free_port(dir));
+    let again = Node::start(dir, "env", wait_for_free_http_port(dir));
     again.wait_until_ready();
     let there: Value = serde_json::from_str(&run(dir, &["config", "ls", "--json"])).expect("JSON");
     let listed: Value = serde_json::from_str(&listed).expect("JSON");
@@ -128,7 +128,7 @@ fn backup_during_writes_is_consistent() {
 
 #[test]
 fn backup_corruption_is_detected_at_any_offset() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let path = dir.path().join("damaged.backup");
     let whole = fs::read(EARLIER_BACKUP).expect("a backup");
     let is_whole = |bytes: &[u8]| {
@@ -159,14 +159,14 @@ fn old_backup_is_restored_without_overwriting_data() {
     fs::remove_dir_all(dir.join("db")).expect("it is there");
 
     // Leftovers of a killed restore. A node does not start with them, and the next restore starts over.
-    fs::create_dir(dir.join("db")).expect("a folder");
+    fs::create_dir(dir.join("db")).expect("a directory");
     fs::write(dir.join("db/restoring"), "").expect("a file");
-    fs::create_dir(dir.join("db/wal")).expect("a folder");
+    fs::create_dir(dir.join("db/wal")).expect("a directory");
     let reported = run_expecting_failure(dir, &[]);
     assert!(reported.contains("run `rnacos restore` again"), "{reported}");
     run(dir, &["restore", EARLIER_BACKUP]);
 
-    let node = Node::start(dir, "env", free_port(dir));
+    let node = Node::start(dir, "env", wait_for_free_http_port(dir));
     node.wait_until_ready();
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), "a: 1\nb: 3\n");
     assert!(run(dir, &["config", "history", "app.yaml"]).contains("second"));
@@ -201,7 +201,7 @@ fn concurrent_edits_lose_no_changes() {
     fs::write(dir.join("first"), text(1, 1)).expect("a file");
     fs::write(dir.join("theirs"), text(1, 2)).expect("a file");
     run(dir, &["config", "put", "app.yaml", "first"]);
-    // The other user publishes while the first one is editing.
+    // A second user publishes while the first user is editing.
     let other = format!(
         "cd {} && {} -e env config put app.yaml theirs && sed -i 's/a: 1/a: 9/'",
         dir.display(),
@@ -241,7 +241,7 @@ fn concurrent_edits_lose_no_changes() {
         .expect("a path")
         .trim();
     assert!(fs::read_to_string(kept).expect("it is there").contains("<<<<<<<"));
-    fs::remove_dir_all(Path::new(kept).parent().expect("a folder")).expect("it is there");
+    fs::remove_dir_all(Path::new(kept).parent().expect("a directory")).expect("it is there");
     assert_eq!(run(dir, &["config", "get", "app.yaml"]), text(5, 1));
     node.stop();
 }
@@ -251,8 +251,8 @@ fn push_publishes_only_changed_configs() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let file = |number: u32| dir.join(format!("tree/app/c{number}.yaml"));
-    fs::create_dir_all(dir.join("tree/app")).expect("a folder");
-    fs::create_dir_all(dir.join("tree/.git")).expect("a folder");
+    fs::create_dir_all(dir.join("tree/app")).expect("a directory");
+    fs::create_dir_all(dir.join("tree/.git")).expect("a directory");
     fs::write(dir.join("tree/.git/HEAD"), "not a config").expect("a file");
     for number in 0..200 {
         fs::write(file(number), format!("n: {number}\n")).expect("a file");
@@ -276,7 +276,7 @@ fn push_publishes_only_changed_configs() {
 }
 
 #[test]
-fn release_is_promoted_and_machine_taken_offline() {
+fn cli_promotes_release_and_takes_host_offline() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     // Auditing starts once the new cluster has raised its feature level.
@@ -324,7 +324,7 @@ fn release_is_promoted_and_machine_taken_offline() {
             &["service", "register", "shop", address, "--metadata", "zone=a"],
         );
     }
-    // Another machine whose address has the same prefix.
+    // Register an instance on another host whose IP address has the same prefix.
     run(dir, &["service", "register", "cart", "10.0.0.12:80"]);
     assert!(run(dir, &["machine", "offline", "10.0.0.1"]).contains("took 1 instance offline"));
     assert!(run(dir, &["machine", "get", "10.0.0.1"]).contains("offline"));
@@ -388,20 +388,20 @@ fn history_lists_published_versions_with_messages() {
 /// Scripts that start a container wait for `health`, and then log in immediately.
 #[test]
 fn healthy_node_accepts_first_administrator_login() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, _) = start_node_with_grpc(dir, "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir, &["health", "--wait", "30"]);
     let login = "/nacos/v3/auth/user/login?username=nacos&password=long-enough-1";
-    let answer = node.send_request("POST", login).body;
-    assert!(answer.contains(r#""globalAdmin":true"#), "{answer}");
+    let response = node.send_request("POST", login).body;
+    assert!(response.contains(r#""globalAdmin":true"#), "{response}");
     node.stop();
 }
 
 /// A command without credentials gets a token from the local node. The token expires when the node's process exits.
 #[test]
 fn watch_continues_after_restart() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     fs::write(dir.join("text"), "a: 0").expect("a file");
     let (node, http) = start_node_with_grpc(
@@ -451,12 +451,12 @@ fn publish_waits_for_listeners() {
         });
         fs::write(dir.join("a"), "a: 2").expect("a file");
         run(dir, &["config", "put", "a.yaml", "a"]);
-        assert!(listener.join().expect("an answer").contains("a.yaml"));
+        assert!(listener.join().expect("a response").contains("a.yaml"));
     });
     node.stop();
 }
 
-/// Runs a command that exits after one change, and repeats the change until it does.
+/// Runs a watch command that exits after one notification, and repeats the change until it exits.
 fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl FnMut(usize)) -> String {
     std::thread::scope(|scope| {
         let watching = scope.spawn(|| run(dir, arguments));
@@ -472,7 +472,7 @@ fn watch_until_change_printed(dir: &Path, arguments: &[&str], mut change: impl F
 
 #[test]
 fn watch_prints_changes() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let (node, _) = start_node_with_grpc(dir, "");
     node.wait_until_ready();
@@ -498,7 +498,7 @@ async fn cli_falls_back_to_api_v1() {
     let transport = || Transport::new(&url, Credentials::None, &TlsFiles::default()).expect("a URL");
     let mut client = Client::new_v1_only(transport());
     client
-        .add_namespace("dev", "Development", "")
+        .create_namespace("dev", "Development", "")
         .await
         .expect("it is made");
     for namespace in ["public", "dev"] {
@@ -513,12 +513,12 @@ async fn cli_falls_back_to_api_v1() {
             message: "",
             condition,
         };
-        assert_eq!(client.config(key).await, Ok(None));
+        assert_eq!(client.get_config(key).await, Ok(None));
         client
             .publish(key, new("a: 1", Condition::Absent))
             .await
             .expect("it is published");
-        let found = client.config(key).await.expect("an answer").expect("a config");
+        let found = client.get_config(key).await.expect("a response").expect("a config");
         assert_eq!(
             (found.content.as_str(), found.attributes.kind.as_str()),
             ("a: 1", "yaml")
@@ -535,12 +535,12 @@ async fn cli_falls_back_to_api_v1() {
             client.configs(namespace, "", "a").await,
             Client::new(transport()).configs(namespace, "", "a").await
         );
-        let versions = client.history(key).await.expect("a history");
+        let versions = client.fetch_config_history(key).await.expect("a history");
         assert_eq!(versions.len(), 2);
         let first = versions[1].id.parse().expect("a number");
-        assert_eq!(client.version(key, first).await.expect("a version").0, "a: 1");
+        assert_eq!(client.fetch_history_version(key, first).await.expect("a version").0, "a: 1");
         client.delete_config(key).await.expect("it is deleted");
-        assert_eq!(client.config(key).await, Ok(None));
+        assert_eq!(client.get_config(key).await, Ok(None));
     }
     assert_eq!(
         client.namespaces().await,
@@ -552,7 +552,7 @@ async fn cli_falls_back_to_api_v1() {
         port: "80",
     };
     client
-        .register(key, address, "2", "{\"zone\":\"a\"}")
+        .register_persistent(key, address, "2", "{\"zone\":\"a\"}")
         .await
         .expect("it is registered");
     assert_eq!(
@@ -563,7 +563,7 @@ async fn cli_falls_back_to_api_v1() {
         client.instances(key).await.expect("instances")[0].metadata["zone"],
         "a"
     );
-    client.deregister(key, address).await.expect("it is deregistered");
+    client.deregister_persistent(key, address).await.expect("it is deregistered");
     assert_eq!(client.instances(key).await.expect("instances").len(), 0);
     node.stop();
 }

@@ -18,13 +18,14 @@ const RECORDED_RESULTS_PATH: &str = concat!(
     "/tests/fixtures/released/f9e5643.commands.txt"
 );
 
-/// The deliberate differences from version 0.4: the case, and what it does now. With `--json`, only its exit code is compared.
+/// The deliberate differences from version 0.4: each case with its current result. With `--json`, only its
+/// exit code is compared.
 const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
-    // A display name is not an ID.
+    // A namespace's display name is not accepted as its ID.
     ("config put a.yaml one -n Production --dry-run", "1 nothing"),
-    // No approval rule is relaxed.
+    // The command fails because it would not relax any approval rule.
     ("namespace approvals prod 0 --of-group sandbox", "1 nothing"),
-    // These succeed again, as in version 0.3.
+    // The following commands succeed again, as in version 0.3.
     (
         "config history b.yaml -n prod",
         "0 VERSION|WHEN (UTC)|WHAT|WHO|RELEASE|WHY",
@@ -37,7 +38,7 @@ const INTENDED_DIFFERENCES: &[(&str, &str)] = &[
     ("prompt rm absent", "0 text"),
     ("skill rm absent", "0 text"),
     ("skill push nightly", "0 text"),
-    // Version 0.4 rejected these.
+    // Version 0.4 rejected the following commands.
     ("role add ROLE_ADMIN bob", "0 text"),
     ("changes $ANN", "0 WHEN (UTC)|WHO|WHAT|TO WHAT"),
 ];
@@ -64,7 +65,7 @@ const RENAMED_COMMANDS: &[(&str, &str)] = &[
 /// Commands that version 0.4 does not have.
 const NEW_COMMANDS: &[&str] = &["config listeners", "version"];
 
-fn released_name(command: &str) -> &str {
+fn command_name_in_0_4(command: &str) -> &str {
     let renamed = RENAMED_COMMANDS.iter().find(|(name, _)| *name == command);
     renamed.map_or(command, |(_, old)| old)
 }
@@ -75,14 +76,14 @@ const COMMANDS_WITHOUT_JSON: &[&str] = &["completions", "man"];
 /// The output of a failed command with `--json`, where version 0.4 printed nothing.
 const JSON_FAILURE_SHAPE: &str = "1 json .done:bool .message:string";
 
-fn parse(recorded: &str) -> BTreeMap<&str, &str> {
+fn parse_results(recorded: &str) -> BTreeMap<&str, &str> {
     recorded
         .lines()
         .filter_map(|line| line.split_once(" => "))
         .collect()
 }
 
-/// Whether an observation has the exit code and all fields of an earlier one.
+/// Whether a command's result has the exit code and all output fields of the recorded result.
 fn is_compatible_result(now: &str, before: &str) -> bool {
     let words = |text| BTreeSet::from_iter(str::split(text, ' '));
     now == before || (before.contains(" json") && words(before).is_subset(&words(now)))
@@ -96,7 +97,7 @@ fn record_results(program: &Path) -> String {
     });
     let mut observed = plain + &json;
     for (command, help) in help_of_all_commands(program) {
-        let command = released_name(&command);
+        let command = command_name_in_0_4(&command);
         for (flag, default) in observe::parse_default_values(&help) {
             writeln!(observed, "default of {command} {flag} => {default}").expect("it is a string");
         }
@@ -114,7 +115,7 @@ fn commands_keep_contract_of_version_0_4() {
         std::fs::read_to_string(RECORDED_RESULTS_PATH).expect("a recording"),
         record_results(&binary_path()),
     );
-    let (recorded, observed) = (parse(&recorded), parse(&observed));
+    let (recorded, observed) = (parse_results(&recorded), parse_results(&observed));
     let mut broken = String::new();
     for (case, before) in &recorded {
         let now = observed.get(case).copied().unwrap_or("missing");
@@ -145,14 +146,14 @@ fn commands_keep_contract_of_version_0_4() {
 }
 
 #[test]
-fn every_command_has_case_and_accepts_json() {
+fn every_command_has_contract_case_and_accepts_json_flag() {
     for (command, help) in help_of_all_commands(&binary_path()) {
         if help.contains("\nCommands:") && command != "backup" {
             continue;
         }
         let has_case = CASES
             .lines()
-            .any(|case| format!("{case} ").starts_with(&format!("{} ", released_name(&command))));
+            .any(|case| format!("{case} ").starts_with(&format!("{} ", command_name_in_0_4(&command))));
         assert!(
             has_case || NEW_COMMANDS.contains(&&*command),
             "add `{command}` to contract/cases.txt"

@@ -3,15 +3,15 @@
 //! Each test compares the observed behavior with the declarations in `domain::kinds`, and with a table in
 //! `tests/fixtures`.
 
+mod sample_server;
 mod samples;
-mod site;
 
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::sync::Arc;
 
 use domain::kinds::{
-    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, SecretPart, StorageLocation, StoredKind,
+    ApprovalScope, BackupInclusion, CopyOperation, CopyPolicy, SecretRedaction, StorageLocation, StoredKind,
     WriteAccess,
 };
 use domain::model::ConfigKey;
@@ -19,48 +19,48 @@ use serde_json::json;
 use support::accounts::{assert_matches_fixture, create_user};
 use support::wait::wait_until;
 
-use samples::{ExistenceCheck, sample};
-use site::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
+use sample_server::{FIRST_SAMPLE_VERSION, RequestResult, SampleObject, SampleServer};
+use samples::{ExistenceCheck, requests_for_kind};
 
 const SOURCE_NAMESPACE: &str = "source";
 
-/// Results by kind and operation, and those that contradict `domain::kinds`.
+/// Test results by object kind and operation, and any mismatches with `domain::kinds`.
 #[derive(Default)]
 struct ResultTable {
     cells: Vec<(StoredKind, &'static str, String)>,
-    wrong: Vec<String>,
-    /// The output of the copy commands.
+    mismatches: Vec<String>,
+    /// The output of the CLI commands that copy data.
     reports: String,
 }
 
 impl ResultTable {
-    fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_right: bool) {
-        if !is_right {
-            self.wrong.push(format!("{}, {way}: {cell}", kind.name()));
+    fn add(&mut self, kind: StoredKind, way: &'static str, cell: &str, is_correct: bool) {
+        if !is_correct {
+            self.mismatches.push(format!("{}, {way}: {cell}", kind.name()));
         }
         self.cells.push((kind, way, cell.to_owned()));
     }
 
-    /// Adds a response that must be a success or, if `refusal` is given, a rejection that contains that word.
+    /// Adds a response that must be a success or, if `rejection` is given, a rejection that contains that word.
     fn add_response(
         &mut self,
         kind: StoredKind,
         way: &'static str,
         answered: &RequestResult,
-        refusal: Option<&str>,
+        rejection: Option<&str>,
     ) {
-        match (answered, refusal) {
-            (Ok(_), _) => self.add(kind, way, "done", refusal.is_none()),
+        match (answered, rejection) {
+            (Ok(_), _) => self.add(kind, way, "done", rejection.is_none()),
             (Err(text), Some(word)) if text.contains(word) => self.add(kind, way, "refused", true),
             (Err(text), _) => self.add(kind, way, text, false),
         }
     }
 
-    fn check(mut self, file: &str) {
+    fn compare_with_fixture(mut self, file: &str) {
         assert!(
-            self.wrong.is_empty(),
+            self.mismatches.is_empty(),
             "these contradict the list of kinds:\n{}\n{}",
-            self.wrong.join("\n"),
+            self.mismatches.join("\n"),
             self.reports
         );
         self.cells.sort_by_key(|(kind, ..)| *kind);
@@ -84,15 +84,15 @@ async fn server_with_samples() -> SampleServer {
     let site = SampleServer::open().await;
     site.create_samples(SOURCE_NAMESPACE).await;
     for thing in sample_objects(FIRST_SAMPLE_VERSION) {
-        let has_probe = !matches!(sample(thing.kind).probe, ExistenceCheck::None);
+        let has_probe = !matches!(requests_for_kind(thing.kind).probe, ExistenceCheck::None);
         assert_eq!(site.has_object(thing).await, has_probe, "{}", thing.name());
         if thing.kind.is_namespaced() {
             assert!(
-                site.count(thing.kind, SOURCE_NAMESPACE).await > 0,
+                site.count_objects(thing.kind, SOURCE_NAMESPACE).await > 0,
                 "{}",
                 thing.name()
             );
-            assert_eq!(site.count(thing.kind, "public").await, 0, "{}", thing.name());
+            assert_eq!(site.count_objects(thing.kind, "public").await, 0, "{}", thing.name());
         }
     }
     site
@@ -112,23 +112,23 @@ async fn newest_audit_rows(site: &SampleServer) -> Vec<(u64, String)> {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn each_kind_requires_permission_and_is_audited() {
+async fn each_object_type_requires_permission_and_is_audited() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
-    let stranger = create_user(&site.door, &site.admin, "stranger", "other:*:*", "rw").await;
-    let member = create_user(&site.door, &site.admin, "member", "source:*:*", "rw").await;
+    let stranger = create_user(&site.server, &site.admin, "stranger", "other:*:*", "rw").await;
+    let member = create_user(&site.server, &site.admin, "member", "source:*:*", "rw").await;
     for thing in sample_objects("second") {
-        let (kind, Some(write)) = (thing.kind, sample(thing.kind).write) else {
+        let (kind, Some(write)) = (thing.kind, requests_for_kind(thing.kind).write) else {
             continue;
         };
-        let refused = site.send_sample_request(&stranger, write, thing).await;
+        let rejected = site.send_sample_request(&stranger, write, thing).await;
         table.add_response(
             kind,
             "write without the permission",
-            &refused,
+            &rejected,
             Some("authorization failed"),
         );
         if kind == StoredKind::ApprovalRule {
-            // This sample would replace the first rule, which requires an approval.
+            // Skip this object: writing it would replace the existing approval rule, which itself needs approval.
             continue;
         }
         let newest = newest_audit_rows(&site).await[0].0;
@@ -154,16 +154,17 @@ async fn each_kind_requires_permission_and_is_audited() {
             .filter(|(number, _)| *number > newest);
         let actions: BTreeSet<_> = rows.map(|(_, action)| action).collect();
         let is_listed = |name: &String| kind.audit_actions().iter().any(|action| action.name() == name);
-        let is_right = actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
+        let is_correct =
+            actions.iter().all(is_listed) && actions.is_empty() == kind.audit_actions().is_empty();
         let cell = actions.into_iter().reduce(|all, one| format!("{all}, {one}"));
-        table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_right);
+        table.add(kind, "audit log", cell.as_deref().unwrap_or("no row"), is_correct);
     }
-    table.check("kinds_rights.txt");
-    site.door.close().await;
+    table.compare_with_fixture("kinds_rights.txt");
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn approval_rules_apply_to_covered_kinds() {
+async fn approval_rules_apply_to_declared_object_types() {
     let mut table = ResultTable::default();
     for (is_named, [on_write, on_removal]) in [
         (
@@ -196,18 +197,18 @@ async fn approval_rules_apply_to_covered_kinds() {
         for thing in sample_objects("second")
             .filter(|thing| !is_named || thing.kind.approval_scope() == ApprovalScope::IfNamed)
         {
-            let (kind, sample) = (thing.kind, sample(thing.kind));
+            let (kind, sample) = (thing.kind, requests_for_kind(thing.kind));
             let is_covered = kind.approval_scope() == ApprovalScope::Yes
                 || (kind.approval_scope() == ApprovalScope::IfNamed && is_named);
-            let refusal = is_covered.then_some("must approve");
+            let rejection = is_covered.then_some("must approve");
             if let Some(write) = sample.write {
                 // A namespace can be renamed.
-                let refusal = refusal.filter(|_| kind != StoredKind::Namespace);
+                let rejection = rejection.filter(|_| kind != StoredKind::Namespace);
                 table.add_response(
                     kind,
                     on_write,
                     &site.send_sample_request(&site.admin, write, thing).await,
-                    refusal,
+                    rejection,
                 );
             }
             if let Some(remove) = sample.remove {
@@ -219,7 +220,7 @@ async fn approval_rules_apply_to_covered_kinds() {
                     kind,
                     on_removal,
                     &site.send_sample_request(&site.admin, remove, first).await,
-                    refusal,
+                    rejection,
                 );
                 assert!(
                     !is_covered || kind == StoredKind::Namespace || site.has_object(first).await,
@@ -227,17 +228,17 @@ async fn approval_rules_apply_to_covered_kinds() {
                 );
             }
         }
-        site.door.close().await;
+        site.server.close().await;
     }
-    table.check("kinds_rules.txt");
+    table.compare_with_fixture("kinds_rules.txt");
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn full_disk_rejects_writes_and_accepts_deletions() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
     site.add_namespace("spare").await;
-    let dir = Arc::clone(&site.folder);
-    site.door.close().await;
+    let dir = Arc::clone(&site.dir);
+    site.server.close().await;
     let free = storage::statvfs(dir.path())().expect("the volume").free_bytes;
     let site =
         SampleServer::start_in_directory(dir, &[("RNACOS_DISK_RESERVE", &(2 * free).to_string())]).await;
@@ -253,7 +254,7 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
     })
     .await;
     for thing in sample_objects("second") {
-        if let Some(write) = sample(thing.kind).write {
+        if let Some(write) = requests_for_kind(thing.kind).write {
             table.add_response(
                 thing.kind,
                 "write on a full disk",
@@ -263,10 +264,10 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
         }
     }
     for thing in sample_objects(FIRST_SAMPLE_VERSION) {
-        let Some(remove) = sample(thing.kind).remove else {
+        let Some(remove) = requests_for_kind(thing.kind).remove else {
             continue;
         };
-        // An approval rule protects the namespace of the samples.
+        // An approval rule protects the namespace of the sample objects.
         let namespace = if thing.kind == StoredKind::Namespace {
             "spare"
         } else {
@@ -279,17 +280,17 @@ async fn full_disk_rejects_writes_and_accepts_deletions() {
             "{} is still there",
             thing.name()
         );
-        let refusal = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
-        table.add_response(thing.kind, "remove on a full disk", &answered, refusal);
+        let rejection = (!thing.kind.is_removable_on_full_disk()).then_some("disk");
+        table.add_response(thing.kind, "remove on a full disk", &answered, rejection);
     }
-    table.check("kinds_disk.txt");
-    site.door.close().await;
+    table.compare_with_fixture("kinds_disk.txt");
+    site.server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn backups_contain_declared_kinds() {
+async fn backups_contain_declared_object_types() {
     let (site, mut table) = (server_with_samples().await, ResultTable::default());
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     for (way, flag, has_users, has_secrets) in [
         ("backup", "", true, true),
         ("backup --without-secrets", " --without-secrets", true, false),
@@ -316,7 +317,7 @@ async fn backups_contain_declared_kinds() {
         {
             let is_included = kind.backup_inclusion() == BackupInclusion::All
                 || (kind.backup_inclusion() == BackupInclusion::WithUsers && has_users);
-            let is_expected = is_included && (has_secrets || kind.secret_part() != SecretPart::Whole);
+            let is_expected = is_included && (has_secrets || kind.secret_redaction() != SecretRedaction::Whole);
             let cell = if found.contains(&kind) {
                 "included"
             } else {
@@ -332,11 +333,11 @@ async fn backups_contain_declared_kinds() {
             "{way}"
         );
     }
-    table.check("kinds_backups.txt");
-    site.door.close().await;
+    table.compare_with_fixture("kinds_backups.txt");
+    site.server.close().await;
 }
 
-/// Records what a copy command did with each kind. `report` is the command's complete output.
+/// Records what a copy command did with each type of stored object. `report` is the command's complete output.
 async fn record_copy_results(
     table: &mut ResultTable,
     copier: CopyOperation,
@@ -383,9 +384,9 @@ async fn record_copy_results(
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn copy_commands_copy_or_report_each_kind() {
+async fn each_object_type_is_copied_or_reported_as_skipped() {
     let (source, mut table) = (server_with_samples().await, ResultTable::default());
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let (zip, data) = (dir.path().join("a.zip"), dir.path().join("a.data"));
     let (zip, data) = (zip.display(), data.display());
     for (copier, way, export, import) in [
@@ -431,7 +432,7 @@ async fn copy_commands_copy_or_report_each_kind() {
             &exported.or(imported).expect("a report"),
         )
         .await;
-        target.door.close().await;
+        target.server.close().await;
     }
 
     let target = SampleServer::open().await;
@@ -462,7 +463,7 @@ async fn copy_commands_copy_or_report_each_kind() {
         &report,
     )
     .await;
-    target.door.close().await;
+    target.server.close().await;
 
     let report = source
         .run_cli(
@@ -511,6 +512,6 @@ async fn copy_commands_copy_or_report_each_kind() {
     )
     .await;
 
-    table.check("kinds_copiers.txt");
-    source.door.close().await;
+    table.compare_with_fixture("kinds_copiers.txt");
+    source.server.close().await;
 }

@@ -1,4 +1,4 @@
-//! Whether logins stay valid when passwords, secrets and entire clusters are replaced.
+//! Tests whether logins stay valid when passwords, secrets and entire clusters are replaced.
 
 use std::fs;
 use std::io::Write as _;
@@ -45,14 +45,14 @@ fn start(dir: &Path, http: u16) -> Node {
 }
 
 fn login(node: &Node, who: &str) -> Option<String> {
-    let answer = node.send_request("POST", &format!("/nacos/v1/auth/login?{who}"));
-    let token: Value = serde_json::from_str(&answer.body).ok()?;
+    let response = node.send_request("POST", &format!("/nacos/v1/auth/login?{who}"));
+    let token: Value = serde_json::from_str(&response.body).ok()?;
     token["accessToken"].as_str().map(str::to_owned)
 }
 
 fn send_change_request(node: &Node, token: &str, method: &str, target: &str) {
-    let answer = node.send_request_with_token(token, method, &format!("/nacos{target}"));
-    assert_eq!(answer.status, 200, "{method} {target}: {}", answer.body);
+    let response = node.send_request_with_token(token, method, &format!("/nacos{target}"));
+    assert_eq!(response.status, 200, "{method} {target}: {}", response.body);
 }
 
 /// Creates a user who may read everything, and logs in.
@@ -76,13 +76,13 @@ fn create_reader_and_log_in(node: &Node, admin: &str) -> String {
 /// Whether the token is accepted. A valid token gets 404, because the config does not exist.
 fn is_token_accepted(node: &Node, token: &str) -> bool {
     wait_until_blocking("the login is checked", || {
-        let answer = node.send_request_with_token(token, "GET", CONFIG_PATH);
-        match answer.status {
+        let response = node.send_request_with_token(token, "GET", CONFIG_PATH);
+        match response.status {
             404 => Some(true),
             403 => Some(false),
             // A restored cluster must generate its signing secret first.
             503 => None,
-            status => panic!("{status}: {}", answer.body),
+            status => panic!("{status}: {}", response.body),
         }
     })
 }
@@ -115,8 +115,8 @@ fn run(dir: &Path, arguments: &[&str], input: &str) -> String {
 }
 
 #[test]
-fn password_change_revokes_logins_unless_kept() {
-    let dir = TempDir::new().expect("a folder");
+fn password_change_revokes_sessions_by_default() {
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let http = write_settings(dir);
     let node = start(dir, http);
@@ -179,7 +179,7 @@ fn password_change_revokes_logins_unless_kept() {
 
 #[test]
 fn running_applications_stay_logged_in_after_restore() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     let http = write_settings(dir);
     let node = start(dir, http);
@@ -238,7 +238,7 @@ fn running_applications_stay_logged_in_after_restore() {
 
 #[test]
 fn restore_without_secret_explains_next_steps_for_applications() {
-    let dir = TempDir::new().expect("a folder");
+    let dir = TempDir::new().expect("a directory");
     let dir = dir.path();
     write_settings(dir);
     let reported = run(dir, &["restore", BACKUP_WITHOUT_SECRET], "");

@@ -1,4 +1,4 @@
-//! The server as a process with a log, as an operator runs it.
+//! Tests the log output of the server when it runs as a separate process.
 
 use std::io::{Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -13,15 +13,15 @@ use support::wait::{TEST_TIMEOUT, wait_until_blocking};
 struct Node {
     process: Child,
     log: NamedTempFile,
-    /// The log up to the line that was last waited for.
+    /// Log output read so far.
     seen: String,
     http: SocketAddr,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Node {
     fn start(settings: &[(&str, &str)]) -> Node {
-        let dir = tempfile::tempdir().expect("a folder");
+        let dir = tempfile::tempdir().expect("a directory");
         let log = NamedTempFile::new().expect("a log");
         let process = Command::new(env!("CARGO_BIN_EXE_rnacos"))
             .args(["--http-port", "0", "--sdk-host", "127.0.0.1", "--data-dir"])
@@ -36,7 +36,7 @@ impl Node {
             log,
             seen: String::new(),
             http: SocketAddr::from(([127, 0, 0, 1], 0)),
-            _folder: dir,
+            _dir: dir,
         };
         let line = node.wait_for_log("serving http=");
         let address = line.split("http=").nth(1).and_then(|rest| rest.split(' ').next());
@@ -73,15 +73,15 @@ impl Node {
         let mut socket = self.connect();
         let request = format!("{method} /nacos{target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n");
         socket.write_all(request.as_bytes()).expect("a request");
-        let mut answer = String::new();
-        socket.read_to_string(&mut answer).expect("an answer");
-        answer
+        let mut response = String::new();
+        socket.read_to_string(&mut response).expect("a response");
+        response
     }
 
     /// Repeats a query until the registry is loaded.
     fn request_when_ready(&self, method: &str, target: &str) -> String {
         wait_until_blocking(target, || {
-            Some(self.send_request(method, target)).filter(|answer| !answer.starts_with("HTTP/1.1 503"))
+            Some(self.send_request(method, target)).filter(|response| !response.starts_with("HTTP/1.1 503"))
         })
     }
 }
@@ -95,7 +95,7 @@ impl Drop for Node {
 
 #[test]
 fn logged_console_url_is_browsable() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", CertificateSpec::default());
     let mut secured = files.settings().to_vec();
@@ -120,7 +120,7 @@ fn first_start_has_no_warnings_and_rejected_connections_are_logged() {
         ("RNACOS_PARAM_CHECK", "false"),
         ("RNACOS_LOG_FORMAT", "TEXT"),
     ]);
-    // These depend on the machine of the test.
+    // Ignore warnings that depend on the test machine.
     let is_of_machine = |line: &&str| line.contains("open file limit") || line.contains("MiB of memory");
     let mut lines = node.seen.lines().filter(|line| !is_of_machine(line));
     assert!(

@@ -4,21 +4,21 @@ use std::path::Path;
 use std::process::{Command, Output, Stdio};
 
 use serde_json::Value;
-use support::accounts::{post, server_with_auth, token};
+use support::accounts::{post_with_token, server_with_auth, access_token_for};
 use support::test_server::TestServer;
 
-/// The administrator, who also has the emergency role, working in a directory with files.
-struct Operator<'a> {
-    door: &'a TestServer,
+/// Runs CLI commands in a working directory, as an administrator who may also bypass approvals.
+struct AdminCli<'a> {
+    server: &'a TestServer,
     token: &'a str,
-    folder: &'a Path,
+    dir: &'a Path,
 }
 
-impl Operator<'_> {
+impl AdminCli<'_> {
     fn try_run(&self, arguments: &str) -> Output {
         let mut command = Command::new(env!("CARGO_BIN_EXE_rnacos"));
-        command.env_clear().current_dir(self.folder).stdin(Stdio::null());
-        command.env("RNACOS_URL", format!("http://{}", self.door.address()));
+        command.env_clear().current_dir(self.dir).stdin(Stdio::null());
+        command.env("RNACOS_URL", format!("http://{}", self.server.address()));
         command.env("RNACOS_TOKEN", self.token).args(arguments.split(' '));
         command.output().expect("it runs")
     }
@@ -42,19 +42,19 @@ impl Operator<'_> {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn every_command_supports_every_publish_mode() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
-    let token = token(&server, "nacos").await;
-    post(
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
+    let token = access_token_for(&server, "nacos").await;
+    post_with_token(
         &server,
         "/nacos/v1/auth/roles",
         "role=ROLE_EMERGENCY&username=nacos",
         &token,
     )
     .await;
-    let me = Operator {
-        door: &server,
+    let me = AdminCli {
+        server: &server,
         token: &token,
-        folder: dir.path(),
+        dir: dir.path(),
     };
     for text in ["old", "new"] {
         std::fs::write(dir.path().join(text), text).expect("a file");
@@ -89,12 +89,12 @@ async fn every_command_supports_every_publish_mode() {
     for (command, after) in commands {
         let id = me.run_json("config put a new -n prod -m again --emergency test")["release"].to_string();
         let command = command.replace("ID", &id);
-        for refused in [command.clone(), format!("{command} --dry-run")] {
-            let output = me.try_run(&refused);
-            let why = String::from_utf8_lossy(&output.stderr);
+        for rejected in [command.clone(), format!("{command} --dry-run")] {
+            let output = me.try_run(&rejected);
+            let reason = String::from_utf8_lossy(&output.stderr);
             assert!(
-                why.contains("--propose") && !output.status.success(),
-                "{refused}: {output:?}"
+                reason.contains("--propose") && !output.status.success(),
+                "{rejected}: {output:?}"
             );
         }
         me.run(&format!("{command} --dry-run --emergency fire"));
@@ -112,12 +112,12 @@ async fn every_command_supports_every_publish_mode() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn promotion_is_one_release_including_prompts() {
-    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a folder"));
-    let token = token(&server, "nacos").await;
-    let me = Operator {
-        door: &server,
+    let (server, dir) = (server_with_auth().await, tempfile::tempdir().expect("a directory"));
+    let token = access_token_for(&server, "nacos").await;
+    let me = AdminCli {
+        server: &server,
         token: &token,
-        folder: dir.path(),
+        dir: dir.path(),
     };
     let mut release = Value::Null;
     for text in ["old", "new"] {

@@ -9,14 +9,14 @@ use std::process::Command;
 use serde_json::Value;
 
 use support::ports;
-use support::process::{Node, output, unpack, wait_for_port};
+use support::process::{Node, output, unpack_release_fixture, wait_for_port};
 
 const RELEASE: &str = "3f045f5";
 
-/// Token of the recorded clusters.
+/// Cluster token of the data directory fixtures from earlier releases.
 const CLUSTER_TOKEN: &str = "0123456789abcdef0123";
 
-/// The program with the settings of the recorded node, other ports and a changed environment.
+/// Builds the server command with the fixture node's settings, new ports and extra environment variables.
 pub(crate) fn server_command(dir: &Path, environment: &[(&str, &str)]) -> (Command, u16) {
     let [http, grpc] = [ports::free(), ports::free()];
     let mut program = Command::new(env!("CARGO_BIN_EXE_rnacos"));
@@ -37,7 +37,7 @@ pub(crate) fn start(dir: &Path, environment: &[(&str, &str)]) -> Node {
 }
 
 /// Starts a server that must fail to start. Returns the error message.
-fn start_error(dir: &Path, environment: &[(&str, &str)]) -> String {
+fn start_expecting_error(dir: &Path, environment: &[(&str, &str)]) -> String {
     let output = output(&mut server_command(dir, environment).0);
     assert!(!output.status.success(), "it must not start");
     String::from_utf8(output.stderr).expect("text")
@@ -56,7 +56,7 @@ fn read_log(dir: &Path) -> String {
 
 #[test]
 fn directory_with_quotes_in_name_stays_in_use() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     fs::rename(dir.join("db1"), dir.join("\"db1\"")).expect("a name");
     let quoted = [("RNACOS_DATA_DIR", "\"db1\"")];
@@ -81,10 +81,10 @@ fn directory_with_quotes_in_name_stays_in_use() {
 
 #[test]
 fn data_next_to_quoted_directory_stays_in_use() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let other = dir.join("\"db1\"");
-    fs::create_dir(&other).expect("a folder");
+    fs::create_dir(&other).expect("a directory");
     fs::copy(dir.join("db1/FORMAT"), other.join("FORMAT")).expect("a file");
     let node = start(&dir, &[("RNACOS_DATA_DIR", "\"db1\"")]);
     assert_data_intact(&node, &dir);
@@ -96,7 +96,7 @@ fn data_next_to_quoted_directory_stays_in_use() {
 /// as the release did.
 #[test]
 fn nodes_with_quoted_cluster_token_interoperate() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("three");
     let nodes = [("env1", 18_710), ("env2", 18_711), ("env3", 18_712)];
     for (file, http) in nodes {
@@ -124,7 +124,7 @@ fn nodes_with_quoted_cluster_token_interoperate() {
 
 #[test]
 fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     // Without the quotes, one secret is too short, and the other is the well-known value from tutorials.
     let environment = [
@@ -136,7 +136,7 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
     assert_data_intact(&node, &dir);
     node.stop();
     let empty = [("RNACOS_DATA_DIR", "new")];
-    let reason = start_error(&dir, &[&environment[..], &empty[..]].concat());
+    let reason = start_expecting_error(&dir, &[&environment[..], &empty[..]].concat());
     assert!(
         reason.contains("RNACOS_CLUSTER_TOKEN") && reason.contains("RNACOS_SERVER_IDENTITY_VALUE"),
         "{reason}"
@@ -145,7 +145,7 @@ fn secrets_keep_quotes_if_unquoted_value_is_invalid() {
 
 #[test]
 fn password_stored_with_quotes_keeps_quotes() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -154,11 +154,11 @@ fn password_stored_with_quotes_keeps_quotes() {
         let target = format!("/nacos/v1/auth/users/login?username=nacos&password={password}");
         node.send_request("POST", &target)
     };
-    let answer = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
-    let answer: Value = serde_json::from_str(&answer.body).expect("a token");
+    let response = login(&node, stored["administrator"][0][1].as_str().expect("a password"));
+    let response: Value = serde_json::from_str(&response.body).expect("a token");
     let target = "/nacos/v1/auth/users?username=nacos&newPassword=%22Long-enough-1%22";
     let changed =
-        node.send_request_with_token(answer["accessToken"].as_str().expect("a token"), "PUT", target);
+        node.send_request_with_token(response["accessToken"].as_str().expect("a token"), "PUT", target);
     assert_eq!(changed.status, 200, "{}", changed.body);
     node.stop();
 
@@ -178,8 +178,8 @@ fn password_stored_with_quotes_keeps_quotes() {
 }
 
 #[test]
-fn nacos_auth_variables_stop_only_new_clusters() {
-    let unpacked = unpack(RELEASE);
+fn nacos_auth_variables_block_startup_only_for_new_clusters() {
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     // The recorded node enables authentication with the rnacos setting, which would take precedence over the Nacos
     // variables.
@@ -187,7 +187,7 @@ fn nacos_auth_variables_stop_only_new_clusters() {
     let text = fs::read_to_string(&file).expect("settings");
     fs::write(&file, text.replace("RNACOS_ENABLE_OPEN_API_AUTH=true\n", "")).expect("settings");
     let environment = [("NACOS_AUTH_ENABLE", "\"true\"")];
-    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_expecting_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     let sentence = "NACOS_AUTH_ENABLE=true has no effect: set RNACOS_ENABLE_OPEN_API_AUTH=true";
     assert!(reason.contains(sentence), "{reason}");
 
@@ -217,7 +217,7 @@ fn nacos_auth_variables_stop_only_new_clusters() {
 
 #[test]
 fn v1_namespace_parameter_is_fallback_in_v3() {
-    let unpacked = unpack(RELEASE);
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let node = start(&dir, &[]);
     let stored = fs::read_to_string(dir.join("answers.json")).expect("answers");
@@ -225,16 +225,19 @@ fn v1_namespace_parameter_is_fallback_in_v3() {
     let token = stored["administrator"][1].as_str().expect("a token");
     let config = "dataId=app-1.properties&groupName=DEFAULT_GROUP&tenant=team-a";
     for path in ["/v3/client/cs/config", "/v3/admin/cs/config"] {
-        let answer = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
-        let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-        assert_eq!(answer["data"]["content"], stored["config team-a/1"][1], "{path}");
+        let response = node.send_request_with_token(token, "GET", &format!("/nacos{path}?{config}"));
+        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        assert_eq!(
+            response["data"]["content"], stored["config team-a/1"][1],
+            "{path}"
+        );
     }
     node.stop();
 }
 
 #[test]
-fn never_usable_password_does_not_block_access() {
-    let unpacked = unpack(RELEASE);
+fn invalid_configured_password_does_not_block_access() {
+    let unpacked = unpack_release_fixture(RELEASE);
     let dir = unpacked.path().join("one");
     let long = "x".repeat(73);
     let environment = [("RNACOS_INIT_ADMIN_PASSWORD", long.as_str())];
@@ -242,6 +245,6 @@ fn never_usable_password_does_not_block_access() {
     assert_data_intact(&node, &dir);
     node.stop();
     assert!(read_log(&dir).contains("RNACOS_INIT_ADMIN_PASSWORD has no effect"));
-    let reason = start_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
+    let reason = start_expecting_error(&dir, &[environment[0], ("RNACOS_DATA_DIR", "new")]);
     assert!(reason.contains("longer than 72 bytes"), "{reason}");
 }

@@ -12,8 +12,8 @@ use rnacos::server::Server;
 use serde_json::Value;
 
 use support::accounts::{
-    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post, server_with_auth,
-    server_with_auth_in_dir, token,
+    PASSWORD, admin_token, assert_matches_fixture, create_user, login_form, post_with_token, server_with_auth,
+    server_with_auth_in_dir, access_token_for,
 };
 use support::test_server::TestServer;
 use support::wait::wait_until;
@@ -29,9 +29,9 @@ async fn permissions_control_access() {
         nobody.body.contains(r#""message":"user not found!""#),
         "{nobody:?}"
     );
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     assert_eq!(
-        post(&server, configs, &format!("{config}&content=1"), &admin)
+        post_with_token(&server, configs, &format!("{config}&content=1"), &admin)
             .await
             .body,
         "true"
@@ -42,7 +42,7 @@ async fn permissions_control_access() {
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!((read.status, read.body.as_str()), (200, "1"));
-    let written = post(&server, configs, &format!("{config}&content=2"), &reader).await;
+    let written = post_with_token(&server, configs, &format!("{config}&content=2"), &reader).await;
     assert!(
         written.status == 403 && written.body.contains("authorization failed!"),
         "{written:?}"
@@ -52,17 +52,17 @@ async fn permissions_control_access() {
         .await;
     assert_eq!(elsewhere.status, 403);
 
-    // The history contains the author.
+    // The config history records the user who published.
     let writer = create_user(&server, &admin, "writer", "dev:g:config/a", "rw").await;
     assert_eq!(
-        post(&server, configs, &format!("{config}&content=3"), &writer)
+        post_with_token(&server, configs, &format!("{config}&content=3"), &writer)
             .await
             .body,
         "true"
     );
     for (token, write) in [(&reader, false), (&writer, true)] {
-        let rights = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
-        let reported = server.get(&format!("{rights}&accessToken={token}")).await;
+        let permissions = "/nacos/v3/console/rnacos/configs/rights?namespaceId=dev&groupName=g&dataId=a";
+        let reported = server.get(&format!("{permissions}&accessToken={token}")).await;
         assert!(
             reported.body.contains(&format!(r#""write":{write}"#)),
             "{reported:?}"
@@ -74,13 +74,13 @@ async fn permissions_control_access() {
     // The permission is checked for each config in a long poll.
     let poll = |data_id: &str| format!("Listening-Configs={data_id}%02g%02x%02dev%01");
     let listener = "/nacos/v1/cs/configs/listener";
-    assert_eq!(post(&server, listener, &poll("a"), &writer).await.status, 200);
-    assert_eq!(post(&server, listener, &poll("b"), &writer).await.status, 403);
+    assert_eq!(post_with_token(&server, listener, &poll("a"), &writer).await.status, 200);
+    assert_eq!(post_with_token(&server, listener, &poll("b"), &writer).await.status, 403);
     let both = format!("{}b%02g%02x%02dev%01", poll("a"));
-    let reported = post(&server, listener, &both, &writer).await;
+    let reported = post_with_token(&server, listener, &both, &writer).await;
     assert_eq!((reported.status, reported.body.trim()), (200, "a%02g%02dev%01"));
 
-    // If a request gives two namespaces, the check and the handler must not use different ones.
+    // If a request gives two namespaces, the permission check and the handler must not use different ones.
     for sly in [
         "/nacos/v1/ns/instance/list?serviceName=s&tenant=dev&namespaceId=secret",
         "/nacos/v1/ns/instance/list?serviceName=s&namespaceId=secret&namespaceId=dev",
@@ -88,8 +88,8 @@ async fn permissions_control_access() {
         "/nacos/v2/ns/instance/statuses/secret%23%23g%40%40s?namespaceId=dev&serviceName=s",
         "/nacos/v1/cs/configs?dataId=a&group=g&namespaceId=dev&tenant=secret",
     ] {
-        let answer = server.get(&format!("{sly}&accessToken={reader}")).await;
-        assert_eq!(answer.status, 403, "{sly}");
+        let response = server.get(&format!("{sly}&accessToken={reader}")).await;
+        assert_eq!(response.status, 403, "{sly}");
     }
 
     // The token of a deleted user is invalid, even after a user with the same name is created.
@@ -101,7 +101,7 @@ async fn permissions_control_access() {
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
     assert_eq!(gone.status, 403);
-    post(&server, "/nacos/v1/auth/users", &login_form("reader"), &admin).await;
+    post_with_token(&server, "/nacos/v1/auth/users", &login_form("reader"), &admin).await;
     let back = server
         .get(&format!("{configs}?{config}&accessToken={reader}"))
         .await;
@@ -131,7 +131,7 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
     );
     // Some SDKs send their password with each request. Clients that still use the old password do not lock out those
     // that were restarted with the new one.
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "shop", "public:*:*", "r").await;
     let change = format!(
         "PUT /nacos/v1/auth/users?username=shop&newPassword=another+horse&accessToken={admin} HTTP/1.1\r\nhost: x\r\n\r\n"
@@ -139,8 +139,8 @@ async fn wrong_passwords_are_rate_limited_and_correct_ones_pass() {
     assert_eq!(server.send_raw(change).await.status, 200);
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&username=shop&password";
     for _ in 0..9 {
-        let answer = server.get(&format!("{config}=correct+horse")).await;
-        assert!([403, 429].contains(&answer.status), "{answer:?}");
+        let response = server.get(&format!("{config}=correct+horse")).await;
+        assert!([403, 429].contains(&response.status), "{response:?}");
     }
     assert_eq!(server.get(&format!("{config}=another+horse")).await.status, 404);
     server.close().await;
@@ -236,16 +236,16 @@ async fn anonymous_clients_are_reported_before_auth_is_required() {
 #[tokio::test(flavor = "multi_thread")]
 async fn rejected_applications_are_reported() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let reader = create_user(&server, &admin, "reader", "dev:g:config/a", "r").await;
     let unknown =
         "GET /nacos/v1/cs/configs?dataId=a&group=g HTTP/1.1\r\nhost: x\r\nClient-AppName: 计费\r\n\r\n";
     assert_eq!(server.send_raw(unknown.to_owned()).await.status, 403);
     let listener = "/nacos/v1/cs/configs/listener";
     let forbidden = "Listening-Configs=b%02g%02x%02dev%01";
-    assert_eq!(post(&server, listener, forbidden, &reader).await.status, 403);
+    assert_eq!(post_with_token(&server, listener, forbidden, &reader).await.status, 403);
     let partly = format!("{forbidden}a%02g%02x%02dev%01");
-    assert_eq!(post(&server, listener, &partly, &reader).await.status, 200);
+    assert_eq!(post_with_token(&server, listener, &partly, &reader).await.status, 200);
     let list = "/nacos/v1/cs/configs?search=accurate&dataId=&group=&pageNo=1&pageSize=9&tenant=other";
     assert_eq!(
         server.get(&format!("{list}&accessToken={reader}")).await.status,
@@ -291,16 +291,16 @@ async fn rejected_applications_are_reported() {
 #[tokio::test(flavor = "multi_thread")]
 async fn lists_show_only_readable_items() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     for (group, name) in [("SHOP", "a"), ("SHOP", "b"), ("BANK", "c")] {
         let config = format!("dataId={name}&group={group}&tenant=dev&content=1");
         assert_eq!(
-            post(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
+            post_with_token(&server, "/nacos/v1/cs/configs", &config, &admin).await.body,
             "true"
         );
         let instance = format!("serviceName={name}&groupName={group}&namespaceId=dev&ip=10.0.0.1&port=80");
         assert_eq!(
-            post(&server, "/nacos/v1/ns/instance", &instance, &admin)
+            post_with_token(&server, "/nacos/v1/ns/instance", &instance, &admin)
                 .await
                 .body,
             "ok"
@@ -341,11 +341,11 @@ async fn lists_show_only_readable_items() {
         ),
     ];
     for (list, count, expected) in lists {
-        let answer = server.get(&format!("{list}&accessToken={shop}")).await;
+        let response = server.get(&format!("{list}&accessToken={shop}")).await;
         let counted = format!("\"{count}\":{expected}");
         assert!(
-            answer.body.contains(&counted) && !answer.body.contains("BANK"),
-            "{list}: {answer:?}"
+            response.body.contains(&counted) && !response.body.contains("BANK"),
+            "{list}: {response:?}"
         );
         assert_eq!(
             server.get(&format!("{list}&accessToken={other}")).await.status,
@@ -359,13 +359,13 @@ async fn lists_show_only_readable_items() {
 #[tokio::test(flavor = "multi_thread")]
 async fn scripts_authenticate_with_api_tokens() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let tokens = "/nacos/v3/console/rnacos/access/tokens";
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let make = |name: &str, role: &str| format!("name={name}&role={role}&days=1");
-    let made = post(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
-    let made: Value = serde_json::from_str(&made.body).expect("a token");
-    let secret = made["data"]["token"].as_str().expect("a token").to_owned();
+    let created = post_with_token(&server, tokens, &make("prometheus", "of-reader"), &admin).await;
+    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let secret = created["data"]["token"].as_str().expect("a token").to_owned();
     let config = "/nacos/v1/cs/configs?dataId=a&group=g&tenant=dev";
     assert_eq!(
         server.get(&format!("{config}&accessToken={secret}")).await.status,
@@ -375,7 +375,7 @@ async fn scripts_authenticate_with_api_tokens() {
     assert_eq!(server.send_raw(bearer).await.status, 404);
     let write = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &secret).await.status,
         403
     );
     assert_eq!(
@@ -389,24 +389,24 @@ async fn scripts_authenticate_with_api_tokens() {
         "{list:?}"
     );
     assert!(
-        post(&server, tokens, &make("prometheus", "of-reader"), &admin)
+        post_with_token(&server, tokens, &make("prometheus", "of-reader"), &admin)
             .await
             .status
             == 400
     );
     assert!(
-        post(&server, tokens, &make("ci", "no-such-role"), &admin)
+        post_with_token(&server, tokens, &make("ci", "no-such-role"), &admin)
             .await
             .status
             == 400
     );
 
     // The history names the token that was used.
-    let made = post(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
-    let made: Value = serde_json::from_str(&made.body).expect("a token");
-    let ci = made["data"]["token"].as_str().expect("a token").to_owned();
+    let created = post_with_token(&server, tokens, &make("ci", "ROLE_ADMIN"), &admin).await;
+    let created: Value = serde_json::from_str(&created.body).expect("a token");
+    let ci = created["data"]["token"].as_str().expect("a token").to_owned();
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", write, &ci).await.body,
         "true"
     );
     let audit = server
@@ -436,10 +436,10 @@ async fn administrator_enables_auth_on_all_nodes() {
         let request = format!("PUT {switch}?{to}&accessToken={admin} HTTP/1.1\r\ncontent-length: 0\r\n\r\n");
         server.send_raw(request).await
     };
-    let refused = turn("required=true").await;
+    let rejected = turn("required=true").await;
     assert!(
-        refused.status == 400 && refused.body.contains("would have been rejected"),
-        "{refused:?}"
+        rejected.status == 400 && rejected.body.contains("would have been rejected"),
+        "{rejected:?}"
     );
     assert_eq!(turn("required=true&force=true").await.status, 200);
     assert_eq!(server.get(config).await.status, 403);
@@ -453,12 +453,12 @@ async fn administrator_enables_auth_on_all_nodes() {
 #[tokio::test(flavor = "multi_thread")]
 async fn user_permissions_and_logins_are_reported() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     create_user(&server, &admin, "reader", "dev:*:*", "r").await;
     let ask = async |query: &str| {
         let path = format!("/nacos/v3/console/rnacos/access/{query}accessToken={admin}");
-        let answer = server.get(&path).await;
-        serde_json::from_str::<Value>(&answer.body).expect("an answer")["data"].clone()
+        let response = server.get(&path).await;
+        serde_json::from_str::<Value>(&response.body).expect("a response")["data"].clone()
     };
     let about = "type=config&namespaceId=dev&groupName=g&name=a";
     let reader = ask(&format!("effective?username=reader&{about}&")).await;
@@ -494,7 +494,7 @@ async fn user_permissions_and_logins_are_reported() {
 async fn cluster_with_users_requires_token_to_join() {
     let server = server_with_auth().await;
     let address = server.grpc_address().to_string();
-    let directory = tempfile::tempdir().expect("a folder");
+    let directory = tempfile::tempdir().expect("a directory");
     let dir = directory.path().join("deep").join("db");
     let settings = Settings::with(&[
         ("RNACOS_DATA_DIR", &*dir.display().to_string()),
@@ -504,15 +504,15 @@ async fn cluster_with_users_requires_token_to_join() {
         ("RNACOS_RAFT_JOIN_ADDR", &address),
     ]);
     let joined = Box::pin(Server::start(settings.expect("settings"))).await;
-    let Err(refusal) = joined.map(drop) else {
+    let Err(rejection) = joined.map(drop) else {
         panic!("it has joined");
     };
-    let refusal = refusal.to_string();
-    assert!(refusal.contains("RNACOS_CLUSTER_TOKEN"), "{refusal}");
+    let rejection = rejection.to_string();
+    assert!(rejection.contains("RNACOS_CLUSTER_TOKEN"), "{rejection}");
     #[cfg(unix)]
     {
         use std::os::unix::fs::PermissionsExt as _;
-        let mode = std::fs::metadata(&dir).expect("a folder").permissions().mode();
+        let mode = std::fs::metadata(&dir).expect("a directory").permissions().mode();
         assert_eq!(mode & 0o777, 0o700, "nobody else reads the data");
     }
     server.close().await;
@@ -521,14 +521,14 @@ async fn cluster_with_users_requires_token_to_join() {
 #[tokio::test(flavor = "multi_thread")]
 async fn audit_log_records_who_changed_what() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=dev&namespaceDesc=";
-    let made = post(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
-    assert_eq!(made.body, "true");
+    let created = post_with_token(&server, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    assert_eq!(created.body, "true");
     let writer = create_user(&server, &admin, "writer", "*:*:*", "rw").await;
     let config = "dataId=a&group=g&tenant=dev&content=1";
     assert_eq!(
-        post(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
+        post_with_token(&server, "/nacos/v1/cs/configs", config, &writer).await.body,
         "true"
     );
 
@@ -538,8 +538,8 @@ async fn audit_log_records_who_changed_what() {
         403
     );
     let page = async |query: &str| {
-        let answer = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
-        let body: Value = serde_json::from_str(&answer.body).expect("a page");
+        let response = server.get(&format!("{audit}?{query}&accessToken={admin}")).await;
+        let body: Value = serde_json::from_str(&response.body).expect("a page");
         let items = body["data"]["items"].as_array().expect("items").clone();
         let told = |item: &Value| format!("{} {} {}", item["user"], item["action"], item["target"]);
         let told: Vec<_> = items.iter().map(|item| told(item).replace('"', "")).collect();
@@ -586,13 +586,13 @@ async fn audit_log_records_who_changed_what() {
 async fn users_are_managed_by_local_commands() {
     use domain::access::PasswordHash;
     use engine::local_command::{LocalCommand, LocalResponse as Came};
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = server_with_auth_in_dir(Arc::clone(&dir)).await;
-    let before = token(&server, "nacos").await;
+    let before = access_token_for(&server, "nacos").await;
     let ask = async |errand: LocalCommand| {
         errand.submit(dir.path()).expect("the errand is written");
         wait_until("an answer", async || {
-            Came::take(dir.path()).expect("the answer is read")
+            Came::read_and_remove(dir.path()).expect("the answer is read")
         })
         .await
     };
@@ -604,8 +604,8 @@ async fn users_are_managed_by_local_commands() {
         user: user.to_owned(),
         hash: hash(),
     };
-    let refusal = "user nobody not found; administrators: nacos";
-    assert_eq!(ask(reset("nobody")).await, Came::Refused(refusal.to_owned()));
+    let rejection = "user nobody not found; administrators: nacos";
+    assert_eq!(ask(reset("nobody")).await, Came::Refused(rejection.to_owned()));
     assert!(matches!(ask(reset("nacos")).await, Came::Done(_)));
     let user = "ann".to_owned();
     let added = LocalCommand::AddUser {
@@ -631,8 +631,8 @@ async fn users_are_managed_by_local_commands() {
         ask(LocalCommand::Permissions).await,
         lines(&["readers dev:*:* r"])
     );
-    let answer = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
-    assert_eq!(answer.status, 403, "the old password has ended");
+    let response = server.post("/nacos/v1/auth/login", &login_form("nacos")).await;
+    assert_eq!(response.status, 403, "the old password has ended");
     let new = "username=nacos&password=battery staple".replace(' ', "%20");
     assert_eq!(server.post("/nacos/v1/auth/login", &new).await.status, 200);
     let users = format!("/nacos/v1/auth/users?pageNo=1&pageSize=9&accessToken={before}");
@@ -644,7 +644,7 @@ async fn users_are_managed_by_local_commands() {
 #[tokio::test(flavor = "multi_thread")]
 async fn permission_matrix_matches_fixture() {
     let server = server_with_auth().await;
-    let admin = token(&server, "nacos").await;
+    let admin = access_token_for(&server, "nacos").await;
     let who = [
         ("nobody", String::new()),
         (
@@ -672,14 +672,14 @@ async fn permission_matrix_matches_fixture() {
     let about = "tenant=dev&namespaceId=dev&group=g&groupName=g&dataId=a&serviceName=s";
     for route in ROUTES.iter() {
         let path = route.path.replace("{key}", "dev%23%23g%40%40s");
-        let mut line = format!("{:<7}{:<47}", route.verb.as_str(), route.path);
+        let mut line = format!("{:<7}{:<47}", route.method.as_str(), route.path);
         for (name, token) in &who {
             let request = format!(
                 "{} /nacos{path}?{about}&accessToken={token} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n",
-                route.verb.as_str()
+                route.method.as_str()
             );
-            let answer = server.send_raw(request).await;
-            let may = if answer.status == 403 { "-" } else { "yes" };
+            let response = server.send_raw(request).await;
+            let may = if response.status == 403 { "-" } else { "yes" };
             write!(line, " {may:<width$}", width = name.len()).expect("a text");
         }
         writeln!(table, "{}", line.trim_end()).expect("a text");

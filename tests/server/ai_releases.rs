@@ -3,7 +3,7 @@
 
 use form_urlencoded::Serializer;
 use serde_json::{Value, json};
-use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, token};
+use support::accounts::{PASSWORD, admin_token, create_user, server_with_auth, access_token_for};
 use support::test_server::{HttpResponse, TestServer};
 use support::wait::wait_until;
 
@@ -12,7 +12,7 @@ const PROPOSALS_PATH: &str = "/nacos/v3/console/rnacos/proposals";
 /// A client of a server that requires authentication.
 #[derive(Clone, Copy)]
 struct AiClient<'a> {
-    door: &'a TestServer,
+    server: &'a TestServer,
     token: &'a str,
 }
 
@@ -31,16 +31,16 @@ impl AiClient<'_> {
         let request = format!(
             "{verb} {base}{path}?{query} HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\naccessToken: {token}\r\n\r\n"
         );
-        self.door.send_raw(request).await
+        self.server.send_raw(request).await
     }
 
     async fn request_data(self, verb: &str, path: &str, fields: &[(&str, &str)]) -> Value {
-        let answer = self.send(verb, path, fields).await;
-        assert_eq!(answer.status, 200, "{verb} {path}: {answer:?}");
-        serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()
+        let response = self.send(verb, path, fields).await;
+        assert_eq!(response.status, 200, "{verb} {path}: {response:?}");
+        serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()
     }
 
-    async fn release(
+    async fn release_mcp_server(
         self,
         verb: &str,
         path: &str,
@@ -58,13 +58,13 @@ impl AiClient<'_> {
         self.send(verb, path, &[&fields, more].concat()).await
     }
 
-    /// The addresses in the service of a version.
-    async fn addresses(self, version: &str) -> Vec<String> {
+    /// Returns the endpoint addresses that are registered for an MCP server version.
+    async fn endpoint_addresses(self, version: &str) -> Vec<String> {
         let service = format!("mcp-endpoints@@pay::{version}");
-        let answer = self
+        let response = self
             .send("GET", "/nacos/v1/ns/instance/list", &[("serviceName", &service)])
             .await;
-        let list: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let list: Value = serde_json::from_str(&response.body).expect("JSON");
         let hosts = list["hosts"].as_array().expect("hosts").iter();
         hosts
             .map(|host| host["ip"].as_str().expect("an address").to_owned())
@@ -73,10 +73,10 @@ impl AiClient<'_> {
 
     /// Publishes the proposal that a request has opened.
     async fn publish_proposal(self, proposed: &HttpResponse) {
-        let answer: Value = serde_json::from_str(&proposed.body).expect("JSON");
-        let id = answer["data"]["proposal"]
+        let response: Value = serde_json::from_str(&proposed.body).expect("JSON");
+        let id = response["data"]["proposal"]
             .as_u64()
-            .unwrap_or_else(|| panic!("{answer}"));
+            .unwrap_or_else(|| panic!("{response}"));
         let all = self.request_data("GET", PROPOSALS_PATH, &[]).await;
         let open = all.as_array().expect("a list").iter().find(|it| it["id"] == id);
         let (id, revision) = (id.to_string(), open.expect("it is open")["revision"].to_string());
@@ -88,14 +88,14 @@ impl AiClient<'_> {
 #[tokio::test(flavor = "multi_thread")]
 async fn direct_endpoint_changes_only_on_commit() {
     let server = server_with_auth().await;
-    let token = token(&server, "nacos").await;
+    let token = access_token_for(&server, "nacos").await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/pay", "r").await;
     let reader = AiClient {
-        door: &server,
+        server: &server,
         token: &dana,
     };
     let (dry, proposed) = (
@@ -103,33 +103,33 @@ async fn direct_endpoint_changes_only_on_commit() {
         [("propose", "true"), ("reason", "a new host")],
     );
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &dry).await.status,
         200
     );
     assert_eq!(
-        reader.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         403
     );
-    let proposal = reader.release("POST", "mcp", "1", "10.0.0.1", &proposed).await;
-    assert!(admin.addresses("1").await.is_empty());
+    let proposal = reader.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &proposed).await;
+    assert!(admin.endpoint_addresses("1").await.is_empty());
     admin.publish_proposal(&proposal).await;
     wait_until("the published server has its address", async || {
-        admin.addresses("1").await == ["10.0.0.1"]
+        admin.endpoint_addresses("1").await == ["10.0.0.1"]
     })
     .await;
 
     let proposal = reader
         .send("DELETE", "mcp", &[&proposed[..], &[("mcpName", "pay")]].concat())
         .await;
-    assert_eq!(admin.addresses("1").await, ["10.0.0.1"]);
+    assert_eq!(admin.endpoint_addresses("1").await, ["10.0.0.1"]);
     admin.publish_proposal(&proposal).await;
     wait_until("the deleted server has no service", async || {
-        admin.addresses("1").await.is_empty()
+        admin.endpoint_addresses("1").await.is_empty()
     })
     .await;
 
     assert_eq!(
-        admin.release("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "2", "10.0.0.2", &[]).await.status,
         200
     );
     let rules = [
@@ -142,28 +142,28 @@ async fn direct_endpoint_changes_only_on_commit() {
     for (version, more) in [("2", &[][..]), ("3", &[]), ("2", &dry)] {
         assert_ne!(
             admin
-                .release("PUT", "mcp", version, "10.6.6.6", more)
+                .release_mcp_server("PUT", "mcp", version, "10.6.6.6", more)
                 .await
                 .status,
             200
         );
     }
-    assert_eq!(admin.addresses("2").await, ["10.0.0.2"]);
-    assert!(admin.addresses("3").await.is_empty());
+    assert_eq!(admin.endpoint_addresses("2").await, ["10.0.0.2"]);
+    assert!(admin.endpoint_addresses("3").await.is_empty());
     server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_can_propose_prompt_and_agent() {
+async fn read_only_user_can_propose_prompt_and_agent() {
     let server = server_with_auth().await;
-    let token = token(&server, "nacos").await;
+    let token = access_token_for(&server, "nacos").await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/*", "r").await;
     let reader = AiClient {
-        door: &server,
+        server: &server,
         token: &dana,
     };
     let card = json!({"name": "it", "version": "1.0.0", "protocolVersion": "0.3.0", "url": "http://a/", "preferredTransport": "JSONRPC"});
@@ -196,11 +196,11 @@ async fn reader_can_propose_prompt_and_agent() {
 async fn only_operator_can_enable_mcp_server() {
     let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let (client, named) = ("/nacos/v3/client/ai/mcp", ("mcpName", "pay"));
-    anybody.release("POST", client, "1", "10.0.0.1", &[]).await;
+    anybody.release_mcp_server("POST", client, "1", "10.0.0.1", &[]).await;
     anybody
         .request_data("PUT", "mcp/status", &[named, ("enabled", "false")])
         .await;
@@ -210,7 +210,7 @@ async fn only_operator_can_enable_mcp_server() {
     for (version, more) in [("2", &[("createDraft", "true")][..]), ("3", &[])] {
         assert_eq!(
             anybody
-                .release("POST", client, version, "10.0.0.1", more)
+                .release_mcp_server("POST", client, version, "10.0.0.1", more)
                 .await
                 .status,
             200
@@ -218,7 +218,7 @@ async fn only_operator_can_enable_mcp_server() {
     }
     assert_eq!(
         anybody
-            .release("PUT", "mcp", "4", "10.0.0.1", &[("latest", "true")])
+            .release_mcp_server("PUT", "mcp", "4", "10.0.0.1", &[("latest", "true")])
             .await
             .status,
         200
@@ -242,7 +242,7 @@ async fn only_operator_can_enable_mcp_server() {
 async fn verbatim_copy_of_mcp_server_has_own_endpoints() {
     let server = TestServer::open(&[]).await;
     let anybody = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let id = "3f2b8c1e-0000-4000-8000-000000000001";
@@ -276,12 +276,12 @@ async fn private_entry_is_indistinguishable_from_missing() {
     let server = TestServer::open(&settings).await;
     let token = admin_token(&server).await;
     let admin = AiClient {
-        door: &server,
+        server: &server,
         token: &token,
     };
     let dana = create_user(&server, &token, "dana", "public:*:ai/other", "rw").await;
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         200
     );
     let card = json!({"skillMd": "---\nname: pay\ndescription: Pays\n---\n"}).to_string();
@@ -313,20 +313,23 @@ async fn private_entry_is_indistinguishable_from_missing() {
         ("DELETE", "prompt/versions"),
     ] {
         for token in ["", &dana] {
-            let mut answers = Vec::new();
+            let mut responses = Vec::new();
             for name in ["pay", "nosuch"] {
                 let mut fields = ["name", "mcpName", "skillName", "promptKey"]
                     .map(|it| (it, name))
                     .to_vec();
                 fields.extend([("basedOnVersion", "0.0.1"), ("keep", "1")]);
-                let answer = AiClient { door: &server, token }
-                    .send(verb, &path.replace("NAME", name), &fields)
-                    .await;
-                answers.push((answer.status, answer.body.replace(name, "NAME")));
+                let response = AiClient {
+                    server: &server,
+                    token,
+                }
+                .send(verb, &path.replace("NAME", name), &fields)
+                .await;
+                responses.push((response.status, response.body.replace(name, "NAME")));
             }
             assert!(
-                answers[0].0 >= 400 && answers[0] == answers[1],
-                "{path}: {answers:?}"
+                responses[0].0 >= 400 && responses[0] == responses[1],
+                "{path}: {responses:?}"
             );
         }
     }
@@ -336,17 +339,17 @@ async fn private_entry_is_indistinguishable_from_missing() {
 #[tokio::test(flavor = "multi_thread")]
 async fn no_route_leaves_mcp_server_with_partial_versions() {
     let test_server = server_with_auth().await;
-    let token = token(&test_server, "nacos").await;
+    let token = access_token_for(&test_server, "nacos").await;
     let admin = AiClient {
-        door: &test_server,
+        server: &test_server,
         token: &token,
     };
     assert_eq!(
-        admin.release("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
+        admin.release_mcp_server("POST", "mcp", "1", "10.0.0.1", &[]).await.status,
         200
     );
     assert_eq!(
-        admin.release("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
+        admin.release_mcp_server("PUT", "mcp", "2", "10.0.0.2", &[]).await.status,
         200
     );
     let audit = admin
@@ -357,7 +360,7 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         )
         .await;
     assert_eq!(
-        admin.release("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
+        admin.release_mcp_server("PUT", "mcp", "3", "10.0.0.3", &[]).await.status,
         200
     );
     let undo = json!({"undo": {"releases": [audit["items"][0]["release"]]}}).to_string();
@@ -372,14 +375,14 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         .request_data("GET", "mcp", &[("mcpName", "pay"), ("version", "2")])
         .await;
 
-    // In the year 2096.
+    // The scheduled time is in 2096, so it is never reached.
     let [first, second] = [[("atMs", "4000000000000")], [("atMs", "4000000001000")]];
     assert_eq!(
-        admin.release("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
+        admin.release_mcp_server("PUT", "mcp", "4", "10.0.0.4", &first).await.status,
         200
     );
-    let refused = admin.release("PUT", "mcp", "5", "10.0.0.5", &second).await;
-    assert!(refused.body.contains("is already scheduled"), "{refused:?}");
+    let rejected = admin.release_mcp_server("PUT", "mcp", "5", "10.0.0.5", &second).await;
+    assert!(rejected.body.contains("is already scheduled"), "{rejected:?}");
 
     let renamed =
         json!({"id": server["id"], "name": "other", "protocol": "stdio", "versionDetail": {"version": "2"}});
@@ -387,8 +390,8 @@ async fn no_route_leaves_mcp_server_with_partial_versions() {
         ("serverSpecification", &*renamed.to_string()),
         ("propose", "true"),
     ];
-    let refused = admin.send("PUT", "mcp", &fields).await;
-    assert!(refused.body.contains("cannot rename"), "{refused:?}");
+    let rejected = admin.send("PUT", "mcp", &fields).await;
+    assert!(rejected.body.contains("cannot rename"), "{rejected:?}");
     test_server.close().await;
 }
 
@@ -401,14 +404,17 @@ async fn unauthenticated_api_rejects_proposals_and_old_cluster_has_no_publish_ro
     let server = TestServer::open(&settings).await;
     admin_token(&server).await;
     let stranger = AiClient {
-        door: &server,
+        server: &server,
         token: "",
     };
     let proposed = [("propose", "true")];
-    let refused = stranger
-        .release("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
+    let rejected = stranger
+        .release_mcp_server("POST", "/nacos/v3/client/ai/mcp", "1", "10.0.0.1", &proposed)
         .await;
-    assert!(refused.body.contains("proposals require a login"), "{refused:?}");
+    assert!(
+        rejected.body.contains("proposals require a login"),
+        "{rejected:?}"
+    );
     let offered = stranger
         .request_data("GET", "/nacos/v3/client/ai/capabilities", &[])
         .await;

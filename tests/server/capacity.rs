@@ -6,16 +6,16 @@ use support::grpc_node::Client;
 use support::test_server::TestServer;
 use support::wait::wait_until;
 
-/// Returns the only cluster member, as the console gets it.
-async fn only_member_status(server: &TestServer) -> Value {
-    let answer = server.get("/nacos/v3/console/rnacos/members").await;
-    let mut answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-    answer["data"][0].take()
+/// Returns the status of the single cluster member from the console API.
+async fn single_member_status(server: &TestServer) -> Value {
+    let response = server.get("/nacos/v3/console/rnacos/members").await;
+    let mut response: Value = serde_json::from_str(&response.body).expect("JSON");
+    response["data"][0].take()
 }
 
 /// Returns the usage and the limit of a quota.
 async fn quota_usage(server: &TestServer, of: &str) -> (u64, u64) {
-    let member = only_member_status(server).await;
+    let member = single_member_status(server).await;
     let shares = member["shares"].as_array().expect("a list");
     let share = shares.iter().find(|share| share["of"] == of).expect("the share");
     let number = |name: &str| share[name].as_u64().expect("a number");
@@ -27,7 +27,7 @@ async fn start_server(setting: (&str, &str)) -> TestServer {
 }
 
 #[tokio::test]
-async fn quotas_scale_with_memory_and_shrink_with_configs() {
+async fn quotas_scale_with_memory_and_shrink_as_configs_are_added() {
     let server = start_server(("RNACOS_MEMORY", "10496MiB")).await;
     let (_, before) = quota_usage(&server, "listeners").await;
     assert_eq!(before >> 20, 2_047, "a fifth of 10 GiB");
@@ -88,7 +88,7 @@ async fn operators_are_warned_before_connections_are_rejected() {
     }
     assert_eq!(quota_usage(&server, "connections").await, (8, 10));
     let is_told = async || {
-        only_member_status(&server).await["notices"]
+        single_member_status(&server).await["notices"]
             .to_string()
             .contains("capacity for connections")
     };
@@ -114,15 +114,15 @@ async fn configs_over_memory_limit_are_rejected_but_replaceable() {
         server.post("/nacos/v1/cs/configs", &form).await
     };
     let mut count = 0;
-    let refusal = loop {
-        let answer = publish(count).await;
-        if answer.body != "true" {
-            break answer;
+    let rejection = loop {
+        let response = publish(count).await;
+        if response.body != "true" {
+            break response;
         }
         count += 1;
         assert!(count < 100, "there is no limit");
     };
-    assert!(refusal.body.contains("RNACOS_MEMORY"), "{}", refusal.body);
+    assert!(rejection.body.contains("RNACOS_MEMORY"), "{}", rejection.body);
     assert_eq!(publish(0).await.body, "true");
     server.close().await;
 }

@@ -8,37 +8,39 @@
 //! `REPLAY=v1.config cargo test --test server conformance -- --nocapture` prints the strict differences of a group.
 
 mod diff;
-mod known;
-mod newest;
+mod known_differences;
+mod latest_nacos;
 mod replay;
 
 use serde_json::Value;
 
 use self::diff::{RecordedResponse, Strictness, diff};
-use self::known::{ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS};
+use self::known_differences::{
+    ALLOWED_EXTRA_FIELDS, FIELDS_OF_NEWER_NACOS, KNOWN_DIFFERENCES, SUPERSEDED_RECORDINGS,
+};
 use self::replay::{Case, ReplayPass};
 
 /// Recorded requests with their responses.
-struct Suite {
+struct RecordedSuite {
     name: &'static str,
     /// Context path of the requests. The console of Nacos 3 has none.
     context: &'static str,
     cases: &'static str,
-    answers: &'static str,
+    responses: &'static str,
 }
 
 macro_rules! suite {
     ($name:literal, $context:literal) => {
-        Suite {
+        RecordedSuite {
             name: $name,
             context: $context,
             cases: include_str!(concat!("../suites/oracle/cases_", $name, ".json")),
-            answers: include_str!(concat!("../suites/oracle/oracle_", $name, ".json")),
+            responses: include_str!(concat!("../suites/oracle/oracle_", $name, ".json")),
         }
     };
 }
 
-/// Minimum percentages of the scored cases that must agree.
+/// Minimum percentages of the compared requests whose responses must match Nacos.
 const LENIENT_MATCH_PERCENT_MIN: usize = 97;
 const STRICT_MATCH_PERCENT_MIN: usize = 90;
 
@@ -94,7 +96,7 @@ async fn v3_responses_match_newer_nacos_versions() {
         let node = Node::start(&auth_settings(is_guarded)).await;
         let mut pass = ReplayPass::new(node.server.http_address(), "/nacos", "newest");
         pass.wait_for_login("nacos", "nacos").await;
-        let found = newest::differences(list, &mut pass).await;
+        let found = latest_nacos::collect_differences(list, &mut pass).await;
         assert!(found.is_empty(), "{}", found.join("\n"));
         node.stop().await;
     }
@@ -103,12 +105,12 @@ async fn v3_responses_match_newer_nacos_versions() {
 /// A server with its data directory.
 struct Node {
     server: rnacos::server::Server,
-    _folder: tempfile::TempDir,
+    _dir: tempfile::TempDir,
 }
 
 impl Node {
     async fn start(settings: &[(&str, &str)]) -> Node {
-        let directory = tempfile::tempdir().expect("a folder");
+        let directory = tempfile::tempdir().expect("a directory");
         let dir = directory.path().display().to_string();
         let all: Vec<_> = SETTINGS
             .iter()
@@ -120,7 +122,7 @@ impl Node {
         let server = rnacos::server::Server::start(settings).await.expect("a server");
         Node {
             server,
-            _folder: directory,
+            _dir: directory,
         }
     }
 
@@ -129,16 +131,16 @@ impl Node {
     }
 }
 
-/// Number of cases that agree.
+/// Number of cases whose responses match the Nacos recordings.
 #[derive(Default)]
-struct Score {
+struct MatchCounts {
     scored: usize,
     lenient: usize,
     strict: usize,
 }
 
-async fn compare_with_recordings(suites: &[Suite], settings: &[(&str, &str)]) {
-    let (mut score, mut failures) = (Score::default(), Vec::new());
+async fn compare_with_recordings(suites: &[RecordedSuite], settings: &[(&str, &str)]) {
+    let (mut score, mut failures) = (MatchCounts::default(), Vec::new());
     for suite in suites {
         replay_suite(suite, settings, &mut score, &mut failures).await;
     }
@@ -168,9 +170,9 @@ async fn compare_with_recordings(suites: &[Suite], settings: &[(&str, &str)]) {
 }
 
 async fn replay_suite(
-    suite: &Suite,
+    suite: &RecordedSuite,
     settings: &[(&str, &str)],
-    score: &mut Score,
+    score: &mut MatchCounts,
     failures: &mut Vec<String>,
 ) {
     let node = Node::start(settings).await;
@@ -180,25 +182,26 @@ async fn replay_suite(
     pass.wait_for_login("nacos", "nacos").await;
 
     let cases: Vec<Value> = serde_json::from_str(suite.cases).expect("cases");
-    let recording: Value = serde_json::from_str(suite.answers).expect("answers");
+    let recording: Value = serde_json::from_str(suite.responses).expect("answers");
     let shown = std::env::var("REPLAY").ok();
     for case in cases.into_iter().map(Case) {
         let recorded = &recording["answers"][case.name()];
         let recorded = (!recorded.is_null()).then_some(RecordedResponse(recorded));
-        let agrees = |answer: &replay::NormalizedResponse| {
+        let agrees = |response: &replay::NormalizedResponse| {
             recorded
                 .as_ref()
-                .is_none_or(|recorded| diff(&case, recorded, answer, Strictness::Strict).is_empty())
+                .is_none_or(|recorded| diff(&case, recorded, response, Strictness::Strict).is_empty())
         };
-        let answer = pass.send(&case, agrees).await;
-        let is_scored = |recorded: &&RecordedResponse<'_>| case.is_scored() && !recorded.is_disabled_path();
+        let response = pass.send(&case, agrees).await;
+        let is_scored = |recorded: &&RecordedResponse<'_>| case.counts_toward_match_rate() && !recorded.is_disabled_path();
         let Some(recorded) = recorded.as_ref().filter(is_scored) else {
             continue;
         };
-        let mut strict = diff(&case, recorded, &answer, Strictness::Strict);
+        let mut strict = diff(&case, recorded, &response, Strictness::Strict);
         strict.retain(|difference| !is_field_of_newer_nacos(&case, difference));
         let unlisted = strict.iter().filter_map(|difference| extra_field(difference));
-        let unlisted = unlisted.filter(|field| !is_allowed_extra_field(&case, field) && answer.status < 400);
+        let unlisted =
+            unlisted.filter(|field| !is_allowed_extra_field(&case, field) && response.status < 400);
         failures.extend(unlisted.map(|field| {
             format!(
                 "{} {}: the field {field} is not in EXTRA",
@@ -209,9 +212,9 @@ async fn replay_suite(
         if shown.as_deref() == Some(case.group()) && !strict.is_empty() {
             eprintln!("{}: {}", case.name(), strict.join("; "));
         }
-        let lenient = diff(&case, recorded, &answer, Strictness::Lenient);
+        let lenient = diff(&case, recorded, &response, Strictness::Lenient);
         let is_known = KNOWN_DIFFERENCES.iter().any(|(name, _)| *name == case.name());
-        if case.is_anonymous_list() {
+        if case.is_anonymous_namespace_list() {
             continue;
         }
         if SUPERSEDED_RECORDINGS

@@ -31,14 +31,14 @@ async fn read_feature_level(http: SocketAddr) -> u32 {
     let mut page = String::new();
     with_timeout("an answer", socket.read_to_string(&mut page))
         .await
-        .expect("an answer");
+        .expect("a response");
     let line = page
         .lines()
         .find_map(|line| line.strip_prefix("rnacos_feature_level "));
     line.expect("the level").parse().expect("a number")
 }
 
-async fn wait_for_level(cluster: &Cluster, wanted: u32) {
+async fn wait_for_feature_level(cluster: &Cluster, wanted: u32) {
     for http in cluster.http_addresses() {
         wait_until(&format!("{http} is at level {wanted}"), async || {
             read_feature_level(http).await == wanted
@@ -49,7 +49,7 @@ async fn wait_for_level(cluster: &Cluster, wanted: u32) {
 
 async fn restart(cluster: &mut Cluster, id: u64, feature_level: u32) {
     let node = cluster
-        .take(id)
+        .take_node(id)
         .stop_keeping_data()
         .await
         .with_tuning(tuning_for_feature_level(feature_level));
@@ -62,29 +62,29 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
     let mut cluster = Cluster::start_with_voters(3, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
     for id in [3, 2] {
         restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
-        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+        wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     }
     // A node can be downgraded to the old version until the level is raised.
     restart(&mut cluster, 2, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 2, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
 
-    let stopped = cluster.take(3).stop_keeping_data().await;
+    let stopped = cluster.take_node(3).stop_keeping_data().await;
     let old = stopped.with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL));
-    let refused = old.try_start().await.err().expect("it is too old");
-    let sentence = format!("{refused:#}");
+    let rejected = old.try_start().await.err().expect("it is too old");
+    let sentence = format!("{rejected:#}");
     assert!(
         sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
             && sentence.contains(&format!("supports levels up to {OLD_FEATURE_LEVEL}")),
         "{sentence}"
     );
-    let stranger = Node::fresh(4)
+    let stranger = Node::with_empty_data_dir(4)
         .with_tuning(tuning_for_feature_level(OLD_FEATURE_LEVEL))
-        .joining(cluster.peer_address());
-    let refused = stranger.try_start().await.err().expect("it is too old");
-    let sentence = format!("{refused:#}");
+        .with_join_address(cluster.peer_address());
+    let rejected = stranger.try_start().await.err().expect("it is too old");
+    let sentence = format!("{rejected:#}");
     assert!(
         sentence.contains(&format!("is at feature level {NEW_FEATURE_LEVEL}"))
             && sentence.contains(&format!("levels up to {OLD_FEATURE_LEVEL}")),
@@ -97,16 +97,16 @@ async fn level_rises_after_last_upgrade_and_blocks_downgrade() {
             .expect("its data is untouched"),
     );
     cluster.wait_until_applied().await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_raises_level_automatically() {
     let mut cluster = Cluster::start_with_voters(1, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
-    wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }
 
@@ -114,23 +114,23 @@ async fn single_node_raises_level_automatically() {
 async fn one_member_pins_cluster_level_until_unpinned() {
     let mut cluster = Cluster::start_with_voters(2, tuning_for_feature_level(OLD_FEATURE_LEVEL)).await;
     let mut held = cluster
-        .take(2)
+        .take_node(2)
         .stop_keeping_data()
         .await
         .with_tuning(tuning_for_feature_level(NEW_FEATURE_LEVEL));
-    held.held = Some(OLD_FEATURE_LEVEL);
+    held.feature_level_max = Some(OLD_FEATURE_LEVEL);
     cluster.add(held.try_start().await.expect("it starts"));
     cluster.wait_until_applied().await;
     restart(&mut cluster, 1, NEW_FEATURE_LEVEL).await;
     // Both nodes support the new level. If it had been raised, the old version could not start any more.
     for id in [1, 2] {
         restart(&mut cluster, id, OLD_FEATURE_LEVEL).await;
-        wait_for_level(&cluster, OLD_FEATURE_LEVEL).await;
+        wait_for_feature_level(&cluster, OLD_FEATURE_LEVEL).await;
         restart(&mut cluster, id, NEW_FEATURE_LEVEL).await;
     }
-    let mut released = cluster.take(2).stop_keeping_data().await;
-    released.held = None;
+    let mut released = cluster.take_node(2).stop_keeping_data().await;
+    released.feature_level_max = None;
     cluster.add(released.try_start().await.expect("it starts"));
-    wait_for_level(&cluster, NEW_FEATURE_LEVEL).await;
+    wait_for_feature_level(&cluster, NEW_FEATURE_LEVEL).await;
     cluster.stop().await;
 }

@@ -8,7 +8,7 @@ use proto::nacos::config::{
     ConfigBatchListenRequest, ConfigFuzzyWatchRequest, ConfigPublishRequest, ConfigQueryRequest,
     ConfigRemoveRequest,
 };
-use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish, pushed_config_key};
+use requests::{ConfigClient as _, Node, batch_listen_request, listening_client, publish_request, pushed_config_key};
 use serde_json::{Value, json};
 use support::grpc_client as client;
 use support::wait::with_timeout;
@@ -35,7 +35,7 @@ async fn published_config_is_immediately_readable_in_sdk_format() {
             ]
             .map(|(key, value)| (key.into(), value.into()))
             .into(),
-            ..publish("app", "1")
+            ..publish_request("app", "1")
         })
         .await;
     assert_eq!(published.type_name, "ConfigPublishResponse");
@@ -61,7 +61,7 @@ async fn unmodified_content_is_not_resent() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("app", "1").await;
-    let mut asked = requests::query("app");
+    let mut asked = requests::query_request("app");
     asked.local_md5 = Some(MD5_OF_CONTENT_1.into());
     let mut known = client.send_request(&asked).await;
     drop(known.body["lastModified"].take());
@@ -89,7 +89,7 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
     client.publish("app", "1").await;
     let tagged = ConfigQueryRequest {
         tag: Some("blue".into()),
-        ..requests::query("app")
+        ..requests::query_request("app")
     };
     assert_eq!(
         client.send_request(&tagged).await.body,
@@ -114,17 +114,17 @@ async fn missing_config_uses_typed_response_with_all_numeric_fields() {
 async fn invalid_parameters_get_typed_response() {
     let node = Node::start().await;
     let mut client = node.client().await;
-    let check = |answer: requests::GrpcResponse, type_name: &str| {
-        assert_eq!(answer.type_name, type_name);
+    let check = |response: requests::GrpcResponse, type_name: &str| {
+        assert_eq!(response.type_name, type_name);
         assert_eq!(
             (
-                &answer.body["resultCode"],
-                &answer.body["errorCode"],
-                &answer.body["success"]
+                &response.body["resultCode"],
+                &response.body["errorCode"],
+                &response.body["success"]
             ),
             (&json!(500), &json!(400), &json!(false))
         );
-        let message = answer.body["message"].as_str().unwrap_or_default();
+        let message = response.body["message"].as_str().unwrap_or_default();
         assert!(message.starts_with("Param check invalid:"), "{message}");
     };
     for data_id in ["", " ", "a b", "名", &"d".repeat(257)] {
@@ -147,7 +147,7 @@ async fn invalid_parameters_get_typed_response() {
     }
     let long_tag = ConfigPublishRequest {
         addition_map: [("tag".into(), "t".repeat(17).into())].into(),
-        ..publish("app", "1")
+        ..publish_request("app", "1")
     };
     check(client.send_request(&long_tag).await, "ConfigPublishResponse");
     let read = client.query("app").await;
@@ -166,7 +166,7 @@ async fn gray_versions_match_by_address_and_tag() {
     ] {
         let variant = ConfigPublishRequest {
             addition_map: [(key.into(), value.into())].into(),
-            ..publish("app", content)
+            ..publish_request("app", content)
         };
         assert_eq!(client.send_request(&variant).await.body["resultCode"], 200);
     }
@@ -182,7 +182,7 @@ async fn gray_versions_match_by_address_and_tag() {
     );
     let asked = ConfigQueryRequest {
         tag: Some("blue".into()),
-        ..requests::query("app")
+        ..requests::query_request("app")
     };
     let tagged = other.send_request(&asked).await.body;
     assert_eq!(
@@ -190,7 +190,7 @@ async fn gray_versions_match_by_address_and_tag() {
         (&json!("tagged"), &json!("blue"))
     );
     let by_header = client
-        .send_request_with_headers(&requests::query("app"), &[("Vipserver-Tag", "blue")])
+        .send_request_with_headers(&requests::query_request("app"), &[("Vipserver-Tag", "blue")])
         .await
         .body;
     assert_eq!(
@@ -217,7 +217,7 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
     let compare = |content: String, md5: &'static str| ConfigPublishRequest {
         cas_md5: Some(md5.into()),
         content: content.into(),
-        ..publish("app", "")
+        ..publish_request("app", "")
     };
     let absent = client
         .send_request(&compare("1".to_owned(), MD5_OF_CONTENT_1))
@@ -230,22 +230,22 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
             let mut client = node.client().await;
             racers.push(tokio::spawn(async move {
                 let content = format!("{round} {racer}");
-                let answer = client
+                let response = client
                     .send_request(&compare(content.clone(), MD5_OF_CONTENT_1))
                     .await;
-                (content, answer)
+                (content, response)
             }));
         }
         let mut winners = Vec::new();
         for racer in racers {
-            let (content, answer) = racer.await.expect("no panic");
-            assert_eq!(answer.type_name, "ConfigPublishResponse");
-            if answer.body["resultCode"] == 200 {
+            let (content, response) = racer.await.expect("no panic");
+            assert_eq!(response.type_name, "ConfigPublishResponse");
+            if response.body["resultCode"] == 200 {
                 winners.push(content);
                 continue;
             }
             assert_eq!(
-                answer.body,
+                response.body,
                 json!({"resultCode": 500, "errorCode": 500, "success": false,
                     "message": "Cas publish fail, server md5 may have changed."})
             );
@@ -256,7 +256,7 @@ async fn concurrent_cas_with_same_md5_has_one_winner() {
     node.stop().await;
 }
 
-/// Dubbo publishes its mapping of interfaces to applications in this way.
+/// Dubbo uses create-if-absent to publish its interface-to-application mapping.
 #[tokio::test]
 async fn concurrent_create_if_absent_has_one_winner() {
     let node = Node::start().await;
@@ -268,7 +268,7 @@ async fn concurrent_create_if_absent_has_one_winner() {
             let request = ConfigPublishRequest {
                 cas_md5: Some("0".into()),
                 content: racer.to_string().into(),
-                ..publish("", "")
+                ..publish_request("", "")
             };
             let name = name.clone();
             racers.push(tokio::spawn(async move {
@@ -280,8 +280,8 @@ async fn concurrent_create_if_absent_has_one_winner() {
             }));
         }
         let mut winners = Vec::new();
-        for (racer, answer) in racers.into_iter().enumerate() {
-            if answer.await.expect("no panic") {
+        for (racer, response) in racers.into_iter().enumerate() {
+            if response.await.expect("no panic") {
                 winners.push(racer.to_string());
             }
         }
@@ -293,7 +293,7 @@ async fn concurrent_create_if_absent_has_one_winner() {
 }
 
 #[tokio::test]
-async fn listen_returns_changed_keys_as_client_spelled_them() {
+async fn listen_echoes_changed_keys_verbatim() {
     let node = Node::start().await;
     let mut client = node.client().await;
     client.publish("same", "1").await;
@@ -308,27 +308,27 @@ async fn listen_returns_changed_keys_as_client_spelled_them() {
             ("never", "", ""),
         ])
     };
-    let answer = client.send_request(&request).await;
-    assert_eq!(answer.type_name, "ConfigChangeBatchListenResponse");
+    let response = client.send_request(&request).await;
+    assert_eq!(response.type_name, "ConfigChangeBatchListenResponse");
     let key = |data_id: &str, tenant: &str| json!({"group": "g", "dataId": data_id, "tenant": tenant});
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "requestId": "9",
             "changedConfigs": [key("old", "public"), key("old", "PUBLIC"), key("gone", "")]})
     );
     // The format of the Java SDK: without tenant, MD5 and `listen`.
     let body = br#"{"configListenContexts":[{"group":"g","dataId":"same","tenant":null,"md5":null}]}"#;
-    let answer = client
+    let response = client
         .send_raw_request(ConfigBatchListenRequest::TYPE, body)
         .await;
-    assert_eq!(answer.body["changedConfigs"], json!([key("same", "")]));
+    assert_eq!(response.body["changedConfigs"], json!([key("same", "")]));
     let stop = ConfigBatchListenRequest {
         listen: false,
         ..batch_listen_request(&[("same", "", ""), ("old", "", ""), ("unknown", "", "")])
     };
-    let answer = client.send_request(&stop).await;
+    let response = client.send_request(&stop).await;
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true, "changedConfigs": []})
     );
     node.stop().await;
@@ -472,10 +472,10 @@ async fn fuzzy_watch_syncs_in_batches_then_pushes_changes() {
         initializing: true,
         ..ConfigFuzzyWatchRequest::default()
     };
-    let answer = client.send_request(&watch).await;
-    assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
+    let response = client.send_request(&watch).await;
+    assert_eq!(response.type_name, "ConfigFuzzyWatchResponse");
     assert_eq!(
-        answer.body,
+        response.body,
         json!({"resultCode": 200, "errorCode": 0, "success": true})
     );
     let mut reported = Vec::new();
@@ -547,18 +547,18 @@ async fn fuzzy_watch_limits_are_reported() {
         ..ConfigFuzzyWatchRequest::default()
     };
     for n in 0..20 {
-        let answer = client
+        let response = client
             .send_request(&watch(format!("public>>g{n}>>*"), "WATCH"))
             .await;
-        assert_eq!(answer.body["resultCode"], 200);
+        assert_eq!(response.body["resultCode"], 200);
     }
     let more = watch("public>>more>>*".to_owned(), "WATCH");
-    let answer = client.send_request(&more).await;
+    let response = client.send_request(&more).await;
     assert_eq!(
-        (&answer.body["resultCode"], &answer.body["errorCode"]),
+        (&response.body["resultCode"], &response.body["errorCode"]),
         (&json!(500), &json!(50_310))
     );
-    assert_eq!(answer.type_name, "ConfigFuzzyWatchResponse");
+    assert_eq!(response.type_name, "ConfigFuzzyWatchResponse");
     let cancel = client
         .send_request(&watch("public>>g0>>*".to_owned(), "CANCEL_WATCH"))
         .await;
@@ -568,9 +568,9 @@ async fn fuzzy_watch_limits_are_reported() {
         watch("public>>g".to_owned(), "WATCH"),
         watch("public>>g>>*".to_owned(), "LOOK"),
     ] {
-        let answer = client.send_request(&wrong).await;
+        let response = client.send_request(&wrong).await;
         assert_eq!(
-            (&answer.body["resultCode"], &answer.body["errorCode"]),
+            (&response.body["resultCode"], &response.body["errorCode"]),
             (&json!(500), &json!(400))
         );
     }
@@ -599,8 +599,8 @@ async fn rust_sdk_is_notified_before_connection_closes() {
     let mut rust = node
         .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.4")
         .await;
-    let answer = rust.send_request(&batch_listen_request(&[("a", "", "")])).await;
-    assert_eq!(answer.body["changedConfigs"], json!([]));
+    let response = rust.send_request(&batch_listen_request(&[("a", "", "")])).await;
+    assert_eq!(response.body["changedConfigs"], json!([]));
     let mut silent = node
         .client_with_version("Nacos-Rust-Client:0.8.3", "10.1.2.5")
         .await;

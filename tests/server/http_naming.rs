@@ -30,14 +30,14 @@ async fn send(
         .await
 }
 
-async fn hosts(server: &TestServer, query: &str) -> Vec<Value> {
-    let answer = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let list: Value = serde_json::from_str(&answer.body).expect("JSON");
+async fn listed_hosts(server: &TestServer, query: &str) -> Vec<Value> {
+    let response = server.get(&format!("{INSTANCE_PATH}/list?{query}")).await;
+    assert_eq!(response.status, 200, "{response:?}");
+    let list: Value = serde_json::from_str(&response.body).expect("JSON");
     list["hosts"].as_array().expect("hosts").clone()
 }
 
-fn ports(hosts: &[Value]) -> Vec<u64> {
+fn instance_ports(hosts: &[Value]) -> Vec<u64> {
     hosts.iter().filter_map(|host| host["port"].as_u64()).collect()
 }
 
@@ -52,7 +52,7 @@ async fn instance_registers_heartbeats_and_deregisters() {
     let metadata = "metadata=%7B%22v%22%3A%221%22%7D&weight=2.5&clusterName=c1";
     let registered = server.post(INSTANCE_PATH, &format!("{place}&{metadata}")).await;
     assert_eq!((registered.status, registered.body.as_str()), (200, "ok"));
-    let all = hosts(&server, "serviceName=DEFAULT_GROUP@@s").await;
+    let all = listed_hosts(&server, "serviceName=DEFAULT_GROUP@@s").await;
     assert_eq!(all.len(), 1);
     assert_eq!(all[0]["instanceId"], "10.0.0.1#80#c1#DEFAULT_GROUP@@s");
     assert_eq!(
@@ -61,9 +61,9 @@ async fn instance_registers_heartbeats_and_deregisters() {
     );
     let beat = send(&server, "PUT", &format!("{light}&clusterName=c1"), "").await;
     assert!(beat.body.contains("10200"), "{beat:?}");
-    assert!(hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
-    assert_eq!(hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
-    assert!(hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s&clusters=c2").await.is_empty());
+    assert_eq!(listed_hosts(&server, "serviceName=s&clusters=c2,c1").await.len(), 1);
+    assert!(listed_hosts(&server, "serviceName=s&namespaceId=other").await.is_empty());
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}&cluster=c1")).await;
     assert_eq!(detail.status, 200);
     assert!(
@@ -78,7 +78,7 @@ async fn instance_registers_heartbeats_and_deregisters() {
     )
     .await;
     assert_eq!(gone.body, "ok");
-    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s").await.is_empty());
     let detail = server.get(&format!("{INSTANCE_PATH}?{place}")).await;
     assert_eq!(detail.status, 404);
     server.close().await;
@@ -90,9 +90,9 @@ async fn heartbeats_may_omit_cluster() {
     let server = start_server().await;
     let place = "serviceName=s&ip=10.0.0.1&port=80";
     let beat = async |query: &str| {
-        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
-        let answer: Value = serde_json::from_str(&answer.body).expect("JSON");
-        answer["code"].as_u64().expect("a code")
+        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}/beat?{query}"), "").await;
+        let response: Value = serde_json::from_str(&response.body).expect("JSON");
+        response["code"].as_u64().expect("a code")
     };
     let full = "serviceName=s&beat=%7B%22ip%22%3A%2210.0.0.1%22%2C%22port%22%3A80%7D";
     let registered = server
@@ -102,14 +102,14 @@ async fn heartbeats_may_omit_cluster() {
     assert_eq!(beat(place).await, 10_200);
     assert_eq!(beat(&format!("{place}&clusterName=c2")).await, 10_200);
     assert_eq!(beat(full).await, 10_200);
-    let all = hosts(&server, "serviceName=s").await;
+    let all = listed_hosts(&server, "serviceName=s").await;
     assert_eq!((all.len(), &all[0]["clusterName"]), (1, &json!("c1")));
     let gone = send(&server, "DELETE", &format!("{INSTANCE_PATH}?{place}"), "").await;
     assert_eq!(gone.body, "ok");
-    // A heartbeat that was already in flight.
+    // Simulate a heartbeat that was already in flight.
     assert_eq!(beat(full).await, 10_200);
     assert_eq!(beat(place).await, 20_404);
-    assert!(hosts(&server, "serviceName=s").await.is_empty());
+    assert!(listed_hosts(&server, "serviceName=s").await.is_empty());
     server.close().await;
 }
 
@@ -124,7 +124,7 @@ async fn operators_set_health_of_unchecked_instances() {
         let reported = format!("/nacos/v1/ns/health/instance?{place}&healthy={healthy}");
         assert_eq!(send(&server, "PUT", &reported, "").await.body, "ok");
         assert_eq!(
-            hosts(&server, "serviceName=s").await[0]["healthy"],
+            listed_hosts(&server, "serviceName=s").await[0]["healthy"],
             json!(healthy)
         );
     }
@@ -180,11 +180,11 @@ async fn heartbeat_registers_unknown_instance() {
     for port in [80, 81] {
         let beat = format!("%7B%22ip%22%3A%22a%22%2C%22port%22%3A{port}%2C%22cluster%22%3A%22c%22%7D");
         let target = format!("{INSTANCE_PATH}/beat?serviceName=g@@s&beat={beat}");
-        let answer = send(&server, "PUT", &target, "").await;
-        assert!(answer.body.contains("10200"), "{answer:?}");
+        let response = send(&server, "PUT", &target, "").await;
+        assert!(response.body.contains("10200"), "{response:?}");
     }
     assert_eq!(
-        ports(&hosts(&server, "serviceName=s&groupName=g").await),
+        instance_ports(&listed_hosts(&server, "serviceName=s&groupName=g").await),
         [80, 81]
     );
     let statuses = server
@@ -206,9 +206,9 @@ async fn disabled_instances_are_hidden_from_clients() {
         let form = format!("serviceName=s&ip=a&{form}");
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
     }
-    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [3, 4]);
+    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [3, 4]);
     assert_eq!(
-        ports(&hosts(&server, "serviceName=s&healthyOnly=true").await),
+        instance_ports(&listed_hosts(&server, "serviceName=s&healthyOnly=true").await),
         [4]
     );
     server.close().await;
@@ -216,10 +216,10 @@ async fn disabled_instances_are_hidden_from_clients() {
 
 /// An address has only one instance in a service. Its kind is that of the service: ephemeral or persistent.
 #[tokio::test(flavor = "multi_thread")]
-async fn deregistration_may_omit_cluster_and_kind() {
+async fn deregistration_may_omit_cluster_and_ephemeral_flag() {
     let server = start_server().await;
     let clusters = async |service: &str| {
-        let hosts = hosts(&server, &format!("serviceName={service}")).await;
+        let hosts = listed_hosts(&server, &format!("serviceName={service}")).await;
         let names = hosts.iter().map(|host| host["clusterName"].as_str());
         names
             .map(|name| name.expect("a name").to_owned())
@@ -316,7 +316,7 @@ async fn v1_sdks_are_notified_over_udp() {
     );
     let (outer, inner, from) = receive_datagram(&socket).await;
     assert_eq!(inner["name"], "DEFAULT_GROUP@@s");
-    assert_eq!(ports(inner["hosts"].as_array().expect("hosts")), [1]);
+    assert_eq!(instance_ports(inner["hosts"].as_array().expect("hosts")), [1]);
     assert!(inner["lastRefTime"].as_u64() > first["lastRefTime"].as_u64());
     let ack = json!({"type": "push-ack", "lastRefTime": outer["lastRefTime"].to_string(), "data": ""});
     socket
@@ -349,15 +349,15 @@ async fn v1_sdks_are_notified_over_udp() {
     server.close().await;
 }
 
-/// Operator switches take effect and can be reset.
+/// Naming switches (`/operator/switches`) take effect and can be reset.
 #[tokio::test(flavor = "multi_thread")]
 async fn switches_take_effect() {
     let server = start_server().await;
     let switches = "/nacos/v1/ns/operator/switches";
     let set = |entry: &str, value: &str| format!("{switches}?entry={entry}&value={value}");
     let turn = async |entry: &str, value: &str| {
-        let answer = send(&server, "PUT", &set(entry, value), "").await;
-        assert_eq!(answer.body, "ok", "{entry} {value}");
+        let response = send(&server, "PUT", &set(entry, value), "").await;
+        assert_eq!(response.body, "ok", "{entry} {value}");
     };
     let read = async || {
         server
@@ -397,15 +397,15 @@ async fn switches_take_effect() {
         r#"{"clientBeatInterval":7000,"code":10200,"lightBeatEnabled":false}"#
     );
     turn("defaultInstanceEphemeral", "false").await;
-    let answer = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
-    assert_eq!(answer.body, "ok");
-    assert_eq!(hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
+    let response = server.post(INSTANCE_PATH, "serviceName=p&ip=a&port=1").await;
+    assert_eq!(response.body, "ok");
+    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["ephemeral"], false);
     server.close().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn single_node_lists_same_instances_after_restart() {
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let server = TestServer::start_in_directory(Arc::clone(&dir), &[]).await;
     for ip in ["10.0.0.1", "10.0.0.2"] {
         let registered = server
@@ -425,7 +425,7 @@ async fn single_node_lists_same_instances_after_restart() {
         server.get(&list).await.status != 503
     })
     .await;
-    assert_eq!(ports(&hosts(&server, "serviceName=s").await), [80, 80]);
+    assert_eq!(instance_ports(&listed_hosts(&server, "serviceName=s").await), [80, 80]);
     let unknown = server
         .get(&format!("{INSTANCE_PATH}/list?serviceName=unknown"))
         .await;
@@ -445,9 +445,9 @@ async fn publishers_and_subscribers_are_listed_by_client() {
         assert_eq!(server.post(INSTANCE_PATH, form).await.body, "ok", "{form}");
     }
     let data = async |target: String| {
-        let answer = server.get(&format!("{clients}{target}")).await;
-        assert_eq!(answer.status, 200, "{answer:?}");
-        let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+        let response = server.get(&format!("{clients}{target}")).await;
+        assert_eq!(response.status, 200, "{response:?}");
+        let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
         body["data"].take()
     };
     let ids = data("/list".to_owned()).await;
@@ -479,7 +479,7 @@ async fn instance_ids_use_requested_generator() {
     let snowflake = "&metadata=preserved.instance.id.generator=snowflake";
     let id = async |form: String| {
         assert_eq!(server.post(INSTANCE_PATH, &form).await.body, "ok");
-        let listed = hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
+        let listed = listed_hosts(&server, "serviceName=s").await[0]["instanceId"].clone();
         let place = "serviceName=s&ip=10.0.0.1&port=80";
         let detail: Value =
             serde_json::from_str(&server.get(&format!("{INSTANCE_PATH}?{place}")).await.body).expect("JSON");
@@ -515,21 +515,21 @@ async fn ephemeral_and_persistent_instances_are_not_confused() {
         ("/beat?serviceName=p&ip=a&port=1&ephemeral=false", 200),
         ("?serviceName=e&ip=a&port=1&weight=6&ephemeral=true", 200),
     ] {
-        let answer = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
-        assert_eq!(answer.status, status, "{target}: {answer:?}");
+        let response = send(&server, "PUT", &format!("{INSTANCE_PATH}{target}"), "").await;
+        assert_eq!(response.status, status, "{target}: {response:?}");
         assert!(
-            !answer.body.contains("20404"),
-            "a client would register: {answer:?}"
+            !response.body.contains("20404"),
+            "a client would register: {response:?}"
         );
     }
-    assert_eq!(hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
-    assert_eq!(hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
+    assert_eq!(listed_hosts(&server, "serviceName=e").await[0]["weight"], 6.0);
+    assert_eq!(listed_hosts(&server, "serviceName=p").await[0]["weight"], 1.0);
     let empty = server.post(INSTANCE_PATH, "serviceName=g@@&ip=a&port=1").await;
     assert_eq!(empty.status, 400, "{empty:?}");
     // Numbers may be given as strings.
     let chosen = r#"[{"ip":"a","port":"1"}]"#;
     let batch = format!("{INSTANCE_PATH}/metadata/batch?serviceName=e&metadata=k=v&instances={chosen}");
-    let answer = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
-    assert_eq!(answer.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
+    let response = send(&server, "PUT", &batch.replace('"', "%22"), "").await;
+    assert_eq!(response.body, r#"{"updated":["a:1:unknown:DEFAULT:ephemeral"]}"#);
     server.close().await;
 }

@@ -1,5 +1,5 @@
-//! Both ports accept TLS and plaintext. If configured, they require client certificates. Certificate expiry is reported
-//! in advance, and a renewed certificate is used without a restart.
+//! The HTTP and gRPC ports accept TLS and plaintext. If configured, they require client certificates.
+//! Certificate expiry is reported in advance, and a renewed certificate is used without a restart.
 
 use std::io;
 use std::net::SocketAddr;
@@ -20,14 +20,14 @@ use support::certificates::{CertificateAuthority, CertificateFiles, CertificateS
 use support::test_server::TestServer;
 use support::wait::{wait_until, with_timeout};
 
-fn fixture(name: &str) -> PathBuf {
+fn fixture_path(name: &str) -> PathBuf {
     [env!("CARGO_MANIFEST_DIR"), "tests/fixtures/tls", name]
         .iter()
         .collect()
 }
 
 fn certificate(name: &str) -> CertificateDer<'static> {
-    CertificateDer::from_pem_file(fixture(&format!("{name}.cert.pem"))).expect("a certificate")
+    CertificateDer::from_pem_file(fixture_path(&format!("{name}.cert.pem"))).expect("a certificate")
 }
 
 /// Sends a request over TLS as a client that only trusts the first certificate. Returns the beginning of the response.
@@ -35,9 +35,9 @@ async fn send_tls_request(server: &TestServer, own: Option<&str>) -> io::Result<
     let mut stream = connect(server.address(), "localhost", certificate("first"), own).await?;
     let request = b"GET /nacos/v1/console/health/liveness HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n";
     stream.write_all(request).await?;
-    let mut answer = vec![0; 15];
-    with_timeout("an answer", stream.read_exact(&mut answer)).await?;
-    Ok(String::from_utf8_lossy(&answer).into_owned())
+    let mut response = vec![0; 15];
+    with_timeout("an answer", stream.read_exact(&mut response)).await?;
+    Ok(String::from_utf8_lossy(&response).into_owned())
 }
 
 /// Connects as a client that trusts one certificate.
@@ -56,7 +56,7 @@ async fn connect(
     let config = match own {
         None => config.with_no_client_auth(),
         Some(name) => {
-            let key = PrivateKeyDer::from_pem_file(fixture(&format!("{name}.key.pem"))).expect("a key");
+            let key = PrivateKeyDer::from_pem_file(fixture_path(&format!("{name}.key.pem"))).expect("a key");
             let with_own = config.with_client_auth_cert(vec![certificate(name)], key);
             with_own.expect("a certificate and its key")
         }
@@ -67,7 +67,7 @@ async fn connect(
 }
 
 async fn start_server(more: &[(&str, &str)]) -> TestServer {
-    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture(name).display().to_string());
+    let [chain, key] = ["first.cert.pem", "first.key.pem"].map(|name| fixture_path(name).display().to_string());
     let files = [
         ("RNACOS_GRPC_TLS_CERT_FILE", chain.as_str()),
         ("RNACOS_GRPC_TLS_KEY_FILE", key.as_str()),
@@ -79,7 +79,7 @@ async fn start_server(more: &[(&str, &str)]) -> TestServer {
 async fn one_port_serves_tls_and_plaintext() {
     let server = start_server(&[]).await;
     assert_eq!(
-        send_tls_request(&server, None).await.expect("an answer"),
+        send_tls_request(&server, None).await.expect("a response"),
         "HTTP/1.1 200 OK"
     );
     assert_eq!(server.get("/nacos/v1/console/health/liveness").await.status, 200);
@@ -92,12 +92,12 @@ async fn one_port_serves_tls_and_plaintext() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_is_required_if_configured() {
-    let authorities = fixture("second.cert.pem").display().to_string();
+    let authorities = fixture_path("second.cert.pem").display().to_string();
     let server = start_server(&[("RNACOS_TLS_CLIENT_CA_FILE", &authorities)]).await;
     assert_eq!(
         send_tls_request(&server, Some("second"))
             .await
-            .expect("an answer"),
+            .expect("a response"),
         "HTTP/1.1 200 OK"
     );
     assert!(send_tls_request(&server, None).await.is_err(), "no certificate");
@@ -133,14 +133,15 @@ async fn send_grpc_request(stream: TlsStream<TcpStream>) -> Result<String, h2::E
     Ok(status)
 }
 
-/// Nodes need no certificate on the gRPC port. Clients that use their server name still do.
+/// Peers need no client certificate on the gRPC port, but a client cannot bypass the check by sending the
+/// peers' TLS server name.
 #[tokio::test(flavor = "multi_thread")]
 async fn grpc_port_requires_client_certificate_for_any_server_name() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew_for_hosts("server", &["localhost", "rnacos"], CertificateSpec::default());
     let server = || CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
-    let authorities = fixture("second.cert.pem").display().to_string();
+    let authorities = fixture_path("second.cert.pem").display().to_string();
     let [certificate, key] = files.settings();
     let test_server = TestServer::start(&[
         (certificate.0, &certificate.1),
@@ -151,16 +152,17 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
     for name in ["localhost", "rnacos"] {
         for (own, is_accepted) in [(Some("second"), true), (Some("first"), false), (None, false)] {
             let connected = connect(test_server.grpc_address(), name, server(), own).await;
-            let answer = match connected {
+            let response = match connected {
                 Ok(stream) => send_grpc_request(stream).await.map_err(|error| error.to_string()),
                 Err(error) => Err(error.to_string()),
             };
-            match (is_accepted, name, &answer) {
+            match (is_accepted, name, &response) {
                 (true, _, Ok(status)) => assert!(!status.contains("CA_FILE"), "{name}, {own:?}: {status}"),
                 (false, "rnacos", Ok(status)) => assert!(status.starts_with("16 "), "{own:?}: {status}"),
-                // The reason can be lost: a client may still be sending when the server closes the connection.
+                // The rejection reason may not arrive: a client may still be sending when the server closes
+                // the connection.
                 (false, _, Err(_refused)) => {}
-                _ => panic!("{name}, {own:?}: {answer:?}"),
+                _ => panic!("{name}, {own:?}: {response:?}"),
             }
         }
     }
@@ -169,13 +171,13 @@ async fn grpc_port_requires_client_certificate_for_any_server_name() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn expiry_of_each_certificate_is_reported() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let (authority, files) = (
         CertificateAuthority::new("clients"),
         CertificateFiles::in_directory(dir.path(), "server"),
     );
     let ends_in = |days| CertificateSpec {
-        ends_in_days: Some(days),
+        expires_in_days: Some(days),
         ..CertificateSpec::default()
     };
     for (days, notices, gauge) in [(20, 0, false), (10, 1, true), (-1, 1, true)] {
@@ -232,20 +234,20 @@ async fn request_on_open_connection(open: &mut TlsStream<TcpStream>) {
     open.write_all(request)
         .await
         .expect("the connection is still open");
-    let mut answer = Vec::new();
-    while !answer.ends_with(b"\r\n\r\nOK") {
-        answer.push(
+    let mut response = Vec::new();
+    while !response.ends_with(b"\r\n\r\nOK") {
+        response.push(
             with_timeout("an answer", open.read_u8())
                 .await
-                .expect("an answer"),
+                .expect("a response"),
         );
     }
-    assert!(answer.starts_with(b"HTTP/1.1 200 OK"));
+    assert!(response.starts_with(b"HTTP/1.1 200 OK"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn renewed_certificate_applies_to_new_connections() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "server");
     files.renew("server", CertificateSpec::default());
     let old = CertificateDer::from_pem_file(&files.certificate).expect("a certificate");
@@ -293,7 +295,7 @@ fn invalid_tls_files_are_explained() {
         ("first.cert.pem", "missing.pem", "No such file"),
     ] {
         let error =
-            CertificateKeyPair::read(&fixture(certificate), &fixture(key)).expect_err("unusable files");
+            CertificateKeyPair::read(&fixture_path(certificate), &fixture_path(key)).expect_err("unusable files");
         let error = error.to_string();
         assert!(
             error.contains(expected) && error.contains("tests/fixtures/tls/"),

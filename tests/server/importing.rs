@@ -19,19 +19,19 @@ async fn start_target_server() -> TestServer {
 
 async fn publish(server: &TestServer, place: &str, content: &str) {
     let form = format!("{place}&content={content}");
-    let answer = server.post("/nacos/v1/cs/configs", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v1/cs/configs", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
-async fn content(server: &TestServer, place: &str) -> Option<String> {
-    let answer = server.get(&format!("/nacos/v1/cs/configs?{place}")).await;
-    (answer.status == 200).then_some(answer.body)
+async fn read_content(server: &TestServer, place: &str) -> Option<String> {
+    let response = server.get(&format!("/nacos/v1/cs/configs?{place}")).await;
+    (response.status == 200).then_some(response.body)
 }
 
 async fn job_status(server: &TestServer) -> Value {
-    let answer = server.get(IMPORT_JOB_PATH).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = server.get(IMPORT_JOB_PATH).await;
+    assert_eq!(response.status, 200, "{}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -49,7 +49,7 @@ async fn import(server: &TestServer, form: &str) -> Value {
     wait_for_job(server).await
 }
 
-/// The items with this outcome.
+/// Returns the items that an import report lists with this outcome.
 fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = job["report"]["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
@@ -59,9 +59,9 @@ fn items_with_outcome<'a>(job: &'a Value, outcome: &str) -> Vec<&'a str> {
 #[tokio::test(flavor = "multi_thread")]
 async fn console_imports_from_another_registry() {
     let (source, server) = (accounts::server_with_auth().await, start_target_server().await);
-    let admin = accounts::token(&source, "nacos").await;
+    let admin = accounts::access_token_for(&source, "nacos").await;
     let namespace = "customNamespaceId=dev&namespaceName=Development";
-    let created = accounts::post(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
+    let created = accounts::post_with_token(&source, "/nacos/v1/console/namespaces", namespace, &admin).await;
     assert_eq!(created.body, "true");
     let shop = "dataId=shop.yaml&group=g";
     for (place, text) in [
@@ -87,7 +87,7 @@ async fn console_imports_from_another_registry() {
         "{planned:#}"
     );
     assert_eq!(planned["report"]["dryRun"], true);
-    assert_eq!(content(&server, shop).await, None, "a dry run writes");
+    assert_eq!(read_content(&server, shop).await, None, "a dry run writes");
 
     let done = import(&server, &from).await;
     let created = items_with_outcome(&done, "created");
@@ -103,9 +103,9 @@ async fn console_imports_from_another_registry() {
         (&done["report"]["differing"], &done["configs"]),
         (&json!([]), &json!(2))
     );
-    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(read_content(&server, shop).await.as_deref(), Some("size: 1"));
 
-    // Identical items are only counted. A local change stays, unless the sync base (the state at the last import) is
+    // Identical items are only counted. A local change stays, unless the last-synced state is
     // ignored.
     publish(&server, shop, "size: 9").await;
     let again = import(&server, &from).await;
@@ -122,11 +122,11 @@ async fn console_imports_from_another_registry() {
         ["config public/g/shop.yaml"],
         "{replaced:#}"
     );
-    assert_eq!(content(&server, shop).await.as_deref(), Some("size: 1"));
+    assert_eq!(read_content(&server, shop).await.as_deref(), Some("size: 1"));
 
-    let refused = import(&server, &format!("{from}x")).await;
-    let why = refused["report"]["brokenOff"].as_str().expect("a reason");
-    assert!(why.contains("failed to log in as nacos"), "{why}");
+    let rejected = import(&server, &format!("{from}x")).await;
+    let reason = rejected["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(reason.contains("failed to log in as nacos"), "{reason}");
     source.close().await;
     server.close().await;
 }
@@ -142,8 +142,8 @@ async fn unreachable_registry_is_reported() {
         taken.local_addr().expect("an address")
     );
     let silent = import(&server, &from).await;
-    let why = silent["report"]["brokenOff"].as_str().expect("a reason");
-    assert!(why.contains("no server answers at"), "{why}");
+    let reason = silent["report"]["brokenOff"].as_str().expect("a reason");
+    assert!(reason.contains("no server answers at"), "{reason}");
     assert_eq!((&silent["taken"], &silent["state"]), (&json!(0), &json!("done")));
     server.close().await;
 }
@@ -180,7 +180,7 @@ async fn import_is_exclusive_and_cancellable() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn import_report_survives_restart() {
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [("RNACOS_ENABLE_CONSOLE_AUTH", "false")];
     let silent = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let from = format!(
@@ -204,9 +204,9 @@ async fn import_report_survives_restart() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn uploaded_transfer_file_is_imported() {
+async fn uploaded_r_nacos_export_file_is_imported() {
     let server = start_target_server().await;
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let samples = concat!(
         env!("CARGO_MANIFEST_DIR"),
         "/tests/fixtures/migration/samples.tar.gz"
@@ -216,7 +216,7 @@ async fn uploaded_transfer_file_is_imported() {
         .arg(dir.path())
         .status();
     assert!(unpacked.expect("tar runs").success());
-    let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("a transfer file");
+    let file = fs::read(dir.path().join("rnacos-transfer.data")).expect("an r-nacos export file");
     let upload = async |file: &[u8]| {
         let mut body =
             b"--x\r\ncontent-disposition: form-data; name=\"file\"; filename=\"a\"\r\n\r\n".to_vec();
@@ -234,7 +234,7 @@ async fn uploaded_transfer_file_is_imported() {
         wait_for_job(&server).await
     };
     let done = upload(&file).await;
-    // No Nacos client could request this name.
+    // This Data ID is rejected, because no Nacos client could request it.
     assert_eq!(
         items_with_outcome(&done, "refused"),
         ["config public/DEFAULT_GROUP/中文.yaml"],
@@ -245,7 +245,7 @@ async fn uploaded_transfer_file_is_imported() {
         "{done:#}"
     );
     let other = upload(b"PK").await;
-    assert_eq!(other["report"]["brokenOff"], "not an r-nacos transfer file");
+    assert_eq!(other["report"]["brokenOff"], "not an r-nacos export file");
     server.close().await;
 }
 

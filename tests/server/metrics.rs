@@ -1,4 +1,4 @@
-//! Metrics of three running nodes: every metric exists, positions and queue lengths are plausible, and the leader's
+//! Metrics of three running nodes: every metric exists, log indexes and queue lengths are plausible, and the leader's
 //! values for its followers agree with their own.
 
 use std::net::SocketAddr;
@@ -14,11 +14,11 @@ use support::wait::{wait_until, with_timeout};
 async fn exchange(http: SocketAddr, request: &str) -> String {
     let mut socket = TcpStream::connect(http).await.expect("a connection");
     socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut answer = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut answer))
+    let mut response = String::new();
+    with_timeout("an answer", socket.read_to_string(&mut response))
         .await
-        .expect("an answer");
-    answer
+        .expect("a response");
+    response
 }
 
 async fn metrics_page(http: SocketAddr) -> String {
@@ -33,8 +33,8 @@ async fn publish(http: SocketAddr, number: u32) {
     let target = format!("/nacos/v1/cs/configs?dataId=d{number}&group=g&content=c");
     let request =
         format!("POST {target} HTTP/1.1\r\nhost: x\r\nconnection: close\r\ncontent-length: 0\r\n\r\n");
-    let answer = exchange(http, &request).await;
-    assert!(answer.ends_with("true"), "{answer}");
+    let response = exchange(http, &request).await;
+    assert!(response.ends_with("true"), "{response}");
 }
 
 /// Returns the value of the metric line that begins with `name`.
@@ -48,7 +48,7 @@ fn metric_value(page: &str, name: &str) -> f64 {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn cluster_metrics_cover_every_queue_cursor_and_peer() {
+async fn cluster_metrics_cover_queues_log_indexes_and_peers() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     for (number, http) in (0..).zip(cluster.http_addresses().repeat(4)) {
         publish(http, number).await;

@@ -36,7 +36,7 @@ async fn propose(server: &Server, command: Command) -> Outcome {
     proposed.expect("applied")
 }
 
-fn service() -> ServiceKey {
+fn service_key() -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "DEFAULT_GROUP", "p")
 }
 
@@ -46,7 +46,7 @@ fn endpoint_with_port(port: u16) -> Endpoint {
 
 fn put_instance_command(port: u16, healthy: bool) -> Command {
     Command::Naming(NamingCommand::InstancePut {
-        service: service(),
+        service: service_key(),
         endpoint: endpoint_with_port(port),
         persistent: StoredInstance {
             instance: Arc::new(Instance::default()),
@@ -66,11 +66,11 @@ async fn list_service_instances(http: SocketAddr, name: &str) -> Option<Vec<(u64
         "GET /nacos/v1/ns/instance/list?serviceName={name} HTTP/1.1\r\nhost: x\r\nconnection: close\r\n\r\n"
     );
     socket.write_all(request.as_bytes()).await.expect("it takes it");
-    let mut answer = String::new();
-    with_timeout("an answer", socket.read_to_string(&mut answer))
+    let mut response = String::new();
+    with_timeout("an answer", socket.read_to_string(&mut response))
         .await
-        .expect("an answer");
-    let (head, body) = answer.split_once("\r\n\r\n").expect("a head");
+        .expect("a response");
+    let (head, body) = response.split_once("\r\n\r\n").expect("a head");
     if !head.starts_with("HTTP/1.1 200") {
         return None;
     }
@@ -110,7 +110,7 @@ fn closed_port() -> (TcpSocket, u16) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_checked_and_survive_restart() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let server = start(&dir).await;
     // First without health checks: the registered health is listed immediately and does not change.
     let set = ClusterMetadata {
@@ -120,9 +120,9 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         metadata: Default::default(),
     };
     let unchecked = Command::Naming(NamingCommand::ClusterPut {
-        service: service(),
+        service: service_key(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
-        set: set.clone(),
+        settings: set.clone(),
         ephemeral: false,
     });
     assert_eq!(propose(&server, unchecked).await, Outcome::NamingDone);
@@ -138,7 +138,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         Outcome::NamingDone
     );
     let patch = Command::Naming(NamingCommand::OverridePut {
-        service: service(),
+        service: service_key(),
         endpoints: vec![endpoint_with_port(alive_port)],
         patch: OverridePatch {
             weight: Some(3.0),
@@ -155,11 +155,11 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
         (dead_port.into(), 1.0, true),
     ]);
     assert_eq!(listed_instances(server.http_address()).await, Some(registered));
-    // From here on the instances are checked.
+    // Enable health checks for the instances.
     let checked = Command::Naming(NamingCommand::ClusterPut {
-        service: service(),
+        service: service_key(),
         cluster: Endpoint::DEFAULT_CLUSTER.into(),
-        set: ClusterMetadata {
+        settings: ClusterMetadata {
             checker: "{\"type\":\"TCP\"}".into(),
             ..set
         },
@@ -172,7 +172,7 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
     ]);
     wait_until_listed(&server, &found).await;
     assert!(server.stop().await);
-    // The results of the checks are in the log. So a restarted node knows them before its first check.
+    // Health check results are in the Raft log. So a restarted node knows them before its first check.
     let server = start(&dir).await;
     wait_until_listed(&server, &found).await;
     drop((alive, dead));
@@ -183,14 +183,14 @@ async fn persistent_instances_are_listed_checked_and_survive_restart() {
 /// listed as soon as the node is the leader.
 #[tokio::test(flavor = "multi_thread")]
 async fn persistent_instances_are_listed_without_waiting_for_clients() {
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let server = start(&dir).await;
     assert_eq!(
         propose(&server, put_instance_command(80, true)).await,
         Outcome::NamingDone
     );
     assert!(server.stop().await);
-    // If this file is corrupt, the node must assume that it had clients before.
+    // If the `naming` file is corrupt, the node must assume that it had clients before.
     std::fs::write(dir.path().join("naming"), "damaged").expect("it is written");
     let server = start(&dir).await;
     let http = server.http_address();

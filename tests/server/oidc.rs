@@ -5,9 +5,9 @@ use std::collections::HashMap;
 use serde_json::{Value, json};
 
 use proto::nacos::config::ConfigQueryRequest;
-use support::accounts::{PASSWORD, admin_token, create_user, login_form, post, token};
+use support::accounts::{PASSWORD, admin_token, create_user, login_form, post_with_token, access_token_for};
 use support::grpc_node::Client;
-use support::provider::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
+use support::mock_oidc::{CALLBACK_URL, CLIENT_ID, CLIENT_SECRET, MockProvider};
 use support::test_server::{HttpResponse, TestServer};
 
 const CONFIG_PATH: &str = "/nacos/v1/cs/configs?dataId=a&group=g";
@@ -15,7 +15,7 @@ const USERS_PATH: &str = "/nacos/v3/console/rnacos/access/users";
 const OIDC_LOGIN_PATH: &str = "/v3/auth/oidc/login?here=1";
 
 /// Starts a server that requires authentication everywhere and uses this provider.
-async fn server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
+async fn start_oidc_auth_server(provider: &MockProvider, more: &[(&str, &str)]) -> TestServer {
     let settings = [
         ("RNACOS_ENABLE_OPEN_API_AUTH", "true"),
         ("RNACOS_INIT_ADMIN_PASSWORD", PASSWORD),
@@ -48,8 +48,8 @@ impl Browser {
         let cookies = cookies.join("; ");
         let request =
             format!("GET {path} HTTP/1.1\r\nhost: x\r\nx-rnacos-console: 1\r\ncookie: {cookies}\r\n\r\n");
-        let answer = server.send_raw(request).await;
-        for cookie in response_cookies(&answer) {
+        let response = server.send_raw(request).await;
+        for cookie in response_cookies(&response) {
             let (name, value) = cookie
                 .split(';')
                 .next()
@@ -57,18 +57,18 @@ impl Browser {
                 .expect("a pair");
             self.0.insert(name.to_owned(), value.to_owned());
         }
-        answer
+        response
     }
 
     /// Runs the login flow through the provider. Returns the console page that it finally redirects to.
     async fn log_in(&mut self, server: &TestServer, provider: &MockProvider) -> String {
         let away = self.get(server, OIDC_LOGIN_PATH).await;
-        let given = provider.log_in(location(&away));
+        let given = provider.log_in(location_header(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
         let back = self.get(server, &format!("/v3/auth/oidc/callback?{query}")).await;
-        location(&back)
+        location_header(&back)
             .strip_prefix("../../../#")
             .expect("the console")
             .to_owned()
@@ -79,22 +79,22 @@ impl Browser {
     }
 }
 
-fn response_cookies(answer: &HttpResponse) -> Vec<&str> {
-    let lines = answer.head.lines().filter_map(|line| line.split_once(':'));
+fn response_cookies(response: &HttpResponse) -> Vec<&str> {
+    let lines = response.head.lines().filter_map(|line| line.split_once(':'));
     lines
         .filter(|(name, _)| name.eq_ignore_ascii_case("set-cookie"))
         .map(|(_, value)| value.trim())
         .collect()
 }
 
-fn location(answer: &HttpResponse) -> &str {
-    assert_eq!(answer.status, 302, "{answer:?}");
-    answer.header("location").expect("an address")
+fn location_header(response: &HttpResponse) -> &str {
+    assert_eq!(response.status, 302, "{response:?}");
+    response.header("location").expect("an address")
 }
 
-fn response_data(answer: &HttpResponse) -> Value {
-    assert_eq!(answer.status, 200, "{answer:?}");
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+fn response_data(response: &HttpResponse) -> Value {
+    assert_eq!(response.status, 200, "{response:?}");
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -108,7 +108,7 @@ async fn put(server: &TestServer, path: &str, form: &str, admin: &str) -> HttpRe
     server.send_raw(request).await
 }
 
-/// The user as administrators see it.
+/// Returns the user's entry in the admin API's user list.
 async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
     let page = get_as_admin(
         server,
@@ -122,11 +122,11 @@ async fn listed_user(server: &TestServer, admin: &str, name: &str) -> Value {
 #[tokio::test(flavor = "multi_thread")]
 async fn login_flow_uses_registered_address_and_returns_to_own_page() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     // A login that starts at another address is first redirected to the address that is registered with the provider.
-    let answer = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
+    let response = test_server.get("/nacos/v3/auth/oidc/login?page=/configs").await;
     assert_eq!(
-        location(&answer),
+        location_header(&response),
         "http://nacos.example.com/v3/auth/oidc/login?here=1&page=%2Fconfigs"
     );
     let away = test_server.get(&format!("{OIDC_LOGIN_PATH}&page=/configs")).await;
@@ -149,14 +149,14 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
         let away = browser
             .get(&test_server, &format!("{OIDC_LOGIN_PATH}&page={foreign}"))
             .await;
-        let given = provider.log_in(location(&away));
+        let given = provider.log_in(location_header(&away));
         let query = form_urlencoded::Serializer::new(String::new())
             .extend_pairs(given)
             .finish();
         let back = browser
             .get(&test_server, &format!("/nacos/v3/auth/oidc/callback?{query}"))
             .await;
-        assert_eq!(location(&back), "../../../#/", "{foreign}");
+        assert_eq!(location_header(&back), "../../../#/", "{foreign}");
         let session = response_cookies(&back);
         assert!(
             session[0].ends_with("HttpOnly; SameSite=Strict") && session[1].contains("Max-Age=0"),
@@ -169,10 +169,10 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
         "RNACOS_OIDC_REDIRECT_URL",
         "https://nacos.example.com/nacos/v3/auth/oidc/callback",
     )];
-    let test_server = server(&provider, &secure).await;
-    let answer = test_server.get("/v3/auth/oidc/login").await;
+    let test_server = start_oidc_auth_server(&provider, &secure).await;
+    let response = test_server.get("/v3/auth/oidc/login").await;
     assert_eq!(
-        location(&answer),
+        location_header(&response),
         "https://nacos.example.com/nacos/v3/auth/oidc/login?here=1&page=%2F"
     );
     assert!(response_cookies(&test_server.get(OIDC_LOGIN_PATH).await)[0].ends_with("; Secure"));
@@ -182,8 +182,8 @@ async fn login_flow_uses_registered_address_and_returns_to_own_page() {
 #[tokio::test(flavor = "multi_thread")]
 async fn groups_determine_permissions_at_each_login() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let mut ann = Browser::default();
     assert_eq!(ann.log_in(&test_server, &provider).await, "/");
     let session = ann.session(&test_server).await;
@@ -242,9 +242,9 @@ async fn groups_determine_permissions_at_each_login() {
 #[tokio::test(flavor = "multi_thread")]
 async fn external_account_cannot_take_existing_user_name() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
-    post(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
+    let admin = access_token_for(&test_server, "nacos").await;
+    post_with_token(&test_server, "/nacos/v1/auth/users", &login_form("Bob"), &admin).await;
     let mut browser = Browser::default();
     for name in ["NACOS", "bob", "client shop-ci", "token ci"] {
         provider.set_claims(json!({"preferred_username": name, "groups": ["ops"]}));
@@ -266,13 +266,13 @@ async fn external_account_cannot_take_existing_user_name() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn unresponsive_provider_ends_no_sessions() {
+async fn sessions_survive_unresponsive_provider() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
     let mut ann = Browser::default();
     ann.log_in(&test_server, &provider).await;
     let away = Browser::default().get(&test_server, OIDC_LOGIN_PATH).await;
-    let given = provider.log_in(location(&away));
+    let given = provider.log_in(location_header(&away));
     provider.stop().await;
     let mut late = Browser::default();
     for cookie in response_cookies(&away) {
@@ -288,9 +288,9 @@ async fn unresponsive_provider_ends_no_sessions() {
     let back = late
         .get(&test_server, &format!("/v3/auth/oidc/callback?{query}"))
         .await;
-    assert_eq!(location(&back), "../../../#/?login=silent");
+    assert_eq!(location_header(&back), "../../../#/?login=silent");
     assert_eq!(ann.session(&test_server).await["user"], "ann");
-    token(&test_server, "nacos").await;
+    access_token_for(&test_server, "nacos").await;
     test_server.close().await;
 }
 
@@ -319,11 +319,11 @@ async fn first_administrator_cannot_come_from_provider() {
 #[tokio::test(flavor = "multi_thread")]
 async fn applications_authenticate_with_provider_tokens() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
+        post_with_token(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
@@ -335,7 +335,7 @@ async fn applications_authenticate_with_provider_tokens() {
             ))
             .await
     };
-    let ci = provider.token(json!({"aud": "api", "client_id": "shop-ci"}));
+    let ci = provider.issue_access_token(json!({"aud": "api", "client_id": "shop-ci"}));
     let written = ask("POST", &format!("{CONFIG_PATH}&content=1"), &ci).await;
     assert_eq!((written.status, &*written.body), (200, "true"), "{written:?}");
     assert_eq!(ask("GET", CONFIG_PATH, &ci).await.body, "1");
@@ -373,13 +373,13 @@ async fn applications_authenticate_with_provider_tokens() {
         json!({"aud": "api", "client_id": "nobody"}),
         json!({"aud": "api", "client_id": "shop-ci", "nonce": "1"}),
     ]
-    .map(|claims| provider.token(claims));
+    .map(|claims| provider.issue_access_token(claims));
     for token in [&other, &nobody, &person] {
         assert_eq!(ask("GET", CONFIG_PATH, token).await.status, 403);
-        let refused = client
+        let rejected = client
             .send_request_with_headers(&query, &[("accessToken", token)])
             .await;
-        assert_eq!(refused.body["errorCode"], 403, "{refused:?}");
+        assert_eq!(rejected.body["errorCode"], 403, "{rejected:?}");
     }
     test_server.close().await;
 }
@@ -387,18 +387,18 @@ async fn applications_authenticate_with_provider_tokens() {
 #[tokio::test(flavor = "multi_thread")]
 async fn user_gets_group_roles_not_client_roles() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[]).await;
-    let admin = token(&test_server, "nacos").await;
+    let test_server = start_oidc_auth_server(&provider, &[]).await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let grant = "role=shop&resource=public:*:*&action=rw";
     assert_eq!(
-        post(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
+        post_with_token(&test_server, "/nacos/v1/auth/permissions", grant, &admin)
             .await
             .status,
         200
     );
     let publish = async |groups: Value| {
         let claims = json!({"aud": "api", "azp": "shop-ci", "sub": "b2", "sid": "s", "preferred_username": "bob", "groups": groups});
-        post(&test_server, CONFIG_PATH, "content=1", &provider.token(claims))
+        post_with_token(&test_server, CONFIG_PATH, "content=1", &provider.issue_access_token(claims))
             .await
             .status
     };
@@ -429,8 +429,8 @@ async fn user_gets_group_roles_not_client_roles() {
 #[tokio::test(flavor = "multi_thread")]
 async fn sso_only_mode_limits_passwords_to_applications() {
     let provider = MockProvider::start().await;
-    let test_server = server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
-    let admin = token(&test_server, "nacos").await;
+    let test_server = start_oidc_auth_server(&provider, &[("RNACOS_PASSWORD_LOGIN", "false")]).await;
+    let admin = access_token_for(&test_server, "nacos").await;
     let shop = create_user(&test_server, &admin, "shop", "*:*:*", "rw").await;
     assert_eq!(
         test_server
@@ -440,10 +440,10 @@ async fn sso_only_mode_limits_passwords_to_applications() {
         404
     );
     let list = format!("/v3/console/core/namespace/list?accessToken={shop}");
-    let refused = test_server.get(&list).await;
+    let rejected = test_server.get(&list).await;
     assert!(
-        refused.status == 403 && refused.body.contains("for applications only"),
-        "{refused:?}"
+        rejected.status == 403 && rejected.body.contains("for applications only"),
+        "{rejected:?}"
     );
     let in_console = async |user: &str| {
         let form = login_form(user);

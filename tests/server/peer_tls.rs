@@ -14,38 +14,33 @@ use tempfile::TempDir;
 const TOKEN: (&str, &str) = ("RNACOS_CLUSTER_TOKEN", "correct-horse-battery");
 
 /// A node that is not running.
-struct Node {
+struct StoppedNode {
     id: &'static str,
-    folder: Arc<TempDir>,
+    dir: Arc<TempDir>,
     /// HTTP port and gRPC port, which stay the same across restarts.
     ports: [String; 2],
     join: Option<String>,
 }
 
-impl Node {
-    fn first() -> Node {
-        Node::new("1", None)
+impl StoppedNode {
+    fn bootstrap_node() -> StoppedNode {
+        StoppedNode::new("1", None)
     }
 
     /// A node that joins the cluster of another one.
-    fn joining(id: &'static str, member: &TestServer) -> Node {
-        Node::new(id, Some(member.grpc_address().to_string()))
+    fn joining_node(id: &'static str, member: &TestServer) -> StoppedNode {
+        StoppedNode::new(id, Some(member.grpc_address().to_string()))
     }
 
-    fn new(id: &'static str, join: Option<String>) -> Node {
-        let folder = Arc::new(tempfile::tempdir().expect("a folder"));
+    fn new(id: &'static str, join: Option<String>) -> StoppedNode {
+        let dir = Arc::new(tempfile::tempdir().expect("a directory"));
         let ports = [ports::free(), ports::free()].map(|port| port.to_string());
-        Node {
-            id,
-            folder,
-            ports,
-            join,
-        }
+        StoppedNode { id, dir, ports, join }
     }
 
     /// Starts the node. It can be started again after it was closed.
     async fn start(&self, settings: &[(&str, &str)]) -> Result<TestServer, String> {
-        let dir = self.folder.path().display().to_string();
+        let dir = self.dir.path().display().to_string();
         let mut all = vec![
             ("RNACOS_RAFT_NODE_ID", self.id),
             ("RNACOS_DATA_DIR", &*dir),
@@ -59,14 +54,14 @@ impl Node {
         all.extend(settings);
         let started = Box::pin(Server::start(Settings::with(&all).expect("settings"))).await;
         started
-            .map(|server| TestServer::from_server(server, self.folder.clone()))
+            .map(|server| TestServer::from_server(server, self.dir.clone()))
             .map_err(|error| format!("{error:#}"))
     }
 }
 
 /// Creates a certificate in its own directory.
-fn certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
-    let dir = tempfile::tempdir().expect("a folder");
+fn create_certificate(order: CertificateSpec<'_>) -> (TempDir, CertificateFiles) {
+    let dir = tempfile::tempdir().expect("a directory");
     let files = CertificateFiles::in_directory(dir.path(), "node");
     files.renew("node", order);
     (dir, files)
@@ -108,13 +103,13 @@ async fn member_status_contains(server: &TestServer, text: &str) -> bool {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn nodes_requiring_tls_form_cluster() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
-    let one = Node::first()
+    let one = StoppedNode::bootstrap_node()
         .start(&tls_settings(&files, "require"))
         .await
         .expect("a node");
-    let other = Node::joining("2", &one)
+    let other = StoppedNode::joining_node("2", &one)
         .start(&tls_settings(&files, "require"))
         .await;
     let other = other.expect("it joins");
@@ -125,24 +120,24 @@ async fn nodes_requiring_tls_form_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn certificates_are_rolled_out_node_by_node() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let files = files.settings();
-    let without = Node::first().start(&[TOKEN]).await.expect("a node");
-    let refusal = Node::joining("2", &without)
+    let without = StoppedNode::bootstrap_node().start(&[TOKEN]).await.expect("a node");
+    let rejection = StoppedNode::joining_node("2", &without)
         .start(&tls_settings(&files, "require"))
         .await
         .err();
-    let refusal = refusal.expect("it joins nobody in clear text");
-    assert!(refusal.contains("does not accept TLS"), "{refusal}");
-    let with = Node::joining("2", &without)
+    let rejection = rejection.expect("it joins nobody in clear text");
+    assert!(rejection.contains("does not accept TLS"), "{rejection}");
+    let with = StoppedNode::joining_node("2", &without)
         .start(&tls_settings(&files, "prefer"))
         .await;
     let with = with.expect("it joins");
     assert_replicates(&without, &with, "1").await;
     wait_for_metric(&with, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
     let none = [TOKEN, ("RNACOS_PEER_TLS", "require")];
-    let none = Node::joining("3", &without).start(&none).await.err();
-    assert!(none.expect("a mistake").contains("RNACOS_GRPC_TLS_CERT_FILE"));
+    let none = StoppedNode::joining_node("3", &without).start(&none).await.err();
+    assert!(none.expect("an error").contains("RNACOS_GRPC_TLS_CERT_FILE"));
     with.close().await;
     without.close().await;
 }
@@ -151,34 +146,34 @@ async fn certificates_are_rolled_out_node_by_node() {
 #[tokio::test(flavor = "multi_thread")]
 async fn client_certificate_rules_do_not_apply_to_peers() {
     let authority = CertificateAuthority::new("clients");
-    let dir = tempfile::tempdir().expect("a folder");
+    let dir = tempfile::tempdir().expect("a directory");
     let clients = authority.write(dir.path());
-    let (by, for_servers_only) = (Some(&authority), true);
+    let (issuer, for_servers_only) = (Some(&authority), true);
     let orders = [
         CertificateSpec {
-            by,
+            issuer,
             for_servers_only,
             ..CertificateSpec::default()
         },
         CertificateSpec {
-            by,
-            ends_in_days: Some(-3),
+            issuer,
+            expires_in_days: Some(-3),
             ..CertificateSpec::default()
         },
         CertificateSpec::default(),
         CertificateSpec {
-            by,
+            issuer,
             ..CertificateSpec::default()
         },
     ];
     for (number, order) in orders.into_iter().enumerate() {
         for mode in ["prefer", "require"] {
-            let (_folder, files) = certificate(order);
+            let (_folder, files) = create_certificate(order);
             let files = files.settings();
             let mut settings = tls_settings(&files, mode);
             settings.push(("RNACOS_TLS_CLIENT_CA_FILE", &clients));
-            let one = Node::first().start(&settings).await.expect("a node");
-            let other = Node::joining("2", &one).start(&settings).await;
+            let one = StoppedNode::bootstrap_node().start(&settings).await.expect("a node");
+            let other = StoppedNode::joining_node("2", &one).start(&settings).await;
             let other = other.unwrap_or_else(|error| panic!("{number}, {mode}: {error}"));
             assert_replicates(&one, &other, "1").await;
             wait_for_metric(&other, "rnacos_peer_clear_text{peer=\"1\"} 0").await;
@@ -191,12 +186,12 @@ async fn client_certificate_rules_do_not_apply_to_peers() {
 /// The certificate and key on disk no longer match. The nodes reconnect after a restart of either one.
 #[tokio::test(flavor = "multi_thread")]
 async fn failed_renewal_does_not_partition_cluster() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     let names = files.settings();
     let settings = tls_settings(&names, "require");
-    let first = Node::first();
+    let first = StoppedNode::bootstrap_node();
     let one = first.start(&settings).await.expect("a node");
-    let second = Node::joining("2", &one);
+    let second = StoppedNode::joining_node("2", &one);
     let other = second.start(&settings).await.expect("it joins");
     assert_replicates(&one, &other, "1").await;
 
@@ -223,20 +218,20 @@ async fn failed_renewal_does_not_partition_cluster() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn first_start_requires_valid_tls_files() {
-    let (_folder, files) = certificate(CertificateSpec::default());
+    let (_folder, files) = create_certificate(CertificateSpec::default());
     files.write_mismatched_certificate();
     let names = files.settings();
-    let error = Node::first()
+    let error = StoppedNode::bootstrap_node()
         .start(&tls_settings(&names, "off"))
         .await
         .err()
-        .expect("a mistake");
+        .expect("an error");
     for (name, file) in &names {
         assert!(error.contains(name) && error.contains(file), "{error}");
     }
 }
 
-/// The token is replaced node by node, in either order, and no node is disconnected.
+/// The cluster token is replaced node by node, in either order, and no node is disconnected.
 #[tokio::test(flavor = "multi_thread")]
 async fn cluster_token_is_rotated_node_by_node() {
     let (old, new) = ("the-old-secret", "the-new-secret");
@@ -247,9 +242,9 @@ async fn cluster_token_is_rotated_node_by_node() {
             ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ]
     };
-    let first = Node::first();
+    let first = StoppedNode::bootstrap_node();
     let mut one = first.start(&token(old)).await.expect("a node");
-    let second = Node::joining("2", &one);
+    let second = StoppedNode::joining_node("2", &one);
     let mut other = second.start(&token(old)).await.expect("it joins");
     assert_replicates(&one, &other, "0").await;
     let steps = [
@@ -269,7 +264,7 @@ async fn cluster_token_is_rotated_node_by_node() {
         }
         assert_replicates(&one, &other, &content).await;
         if number > 1 {
-            // Both know the new token, so both use it.
+            // Both nodes now have the new token, so both use it.
             for server in [&one, &other] {
                 wait_until("the new token is used", async || {
                     !member_status_contains(server, "uses the old cluster token").await

@@ -11,32 +11,32 @@ use support::test_server::TestServer;
 
 /// Retries a query until the new node's registry responds.
 async fn get_when_ready(server: &TestServer, target: &str) -> Value {
-    let answer = wait_until(target, async || {
-        Some(server.get(target).await).filter(|answer| answer.status != 503)
+    let response = wait_until(target, async || {
+        Some(server.get(target).await).filter(|response| response.status != 503)
     })
     .await;
-    assert_eq!(answer.status, 200, "{target}: {}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(response.status, 200, "{target}: {}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
 async fn start_server() -> TestServer {
     // With these settings the routes of the console need no login.
     let server = TestServer::open(&[("RNACOS_ENABLE_CONSOLE_AUTH", "false")]).await;
-    let made = server
+    let created = server
         .post(
             "/nacos/v3/admin/core/namespace",
             "customNamespaceId=prod&namespaceName=prod",
         )
         .await;
-    assert_eq!(made.status, 200, "{}", made.body);
+    assert_eq!(created.status, 200, "{}", created.body);
     server
 }
 
 async fn publish(server: &TestServer, namespace: &str, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&namespaceId={namespace}&content={content}");
-    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -162,14 +162,14 @@ async fn connect_application(server: &TestServer, ip: &str, offered: &str, calle
         instance,
         ..InstanceRequest::default()
     };
-    assert_eq!(client.call(&register).await.codes(), (200, 0));
+    assert_eq!(client.call(&register).await.result_and_error_code(), (200, 0));
     let subscribe = SubscribeServiceRequest {
         group_name: "g".into(),
         service_name: called.to_owned().into(),
         subscribe: true,
         ..SubscribeServiceRequest::default()
     };
-    assert_eq!(client.call(&subscribe).await.codes(), (200, 0));
+    assert_eq!(client.call(&subscribe).await.result_and_error_code(), (200, 0));
     (client, stream)
 }
 
@@ -206,7 +206,7 @@ async fn service_lists_callers_and_dependencies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn config_can_both_differ_and_be_missing() {
+async fn config_can_differ_in_one_namespace_and_be_missing_in_another() {
     let server = start_server().await;
     publish(&server, "public", "a", "1").await;
     publish(&server, "prod", "a", "2").await;
@@ -239,13 +239,13 @@ async fn unreadable_config_is_not_reported_missing() {
         ("public", "one"),
     ] {
         let form = format!("namespaceId={namespace}&groupName=g&dataId={data_id}&content=1");
-        let answer = accounts::post(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
-        assert_eq!(answer.status, 200, "{}", answer.body);
+        let response = accounts::post_with_token(&server, "/nacos/v3/admin/cs/config", &form, &admin).await;
+        assert_eq!(response.status, 200, "{}", response.body);
     }
     let ann = accounts::create_user(&server, &admin, "ann", "public:*:*", "r").await;
     let form = "role=of-ann&resource=prod:g:config/open&action=r";
     assert_eq!(
-        accounts::post(&server, "/nacos/v3/auth/permission", form, &admin)
+        accounts::post_with_token(&server, "/nacos/v3/auth/permission", form, &admin)
             .await
             .status,
         200
@@ -261,7 +261,7 @@ async fn unreadable_config_is_not_reported_missing() {
     let rows: Value = rows
         .map(|row| json!([row["dataId"], row["state"], row["unreadable"]]))
         .collect();
-    // The response does not reveal that `prod` has "both" and does not have "one".
+    // The response must not reveal which of the two configs exist in the namespace `prod`.
     assert_eq!(
         rows,
         json!([
@@ -303,8 +303,8 @@ async fn description_update_keeps_content() {
     publish(&server, "public", "a", "content").await;
     let put = "PUT /nacos/v3/admin/cs/config/metadata?dataId=a&groupName=g&desc=why&configTags=x,y HTTP/1.1\r\n\
                host: x\r\n\r\n";
-    let answer = server.send_raw(put).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.send_raw(put).await;
+    assert_eq!(response.status, 200, "{}", response.body);
     let found = get_when_ready(&server, "/nacos/v3/admin/cs/config?dataId=a&groupName=g").await;
     assert_eq!(
         (&found["content"], &found["desc"], &found["configTags"]),
@@ -349,7 +349,7 @@ async fn gray_release_preview_lists_matching_clients() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn machine_taken_offline_temporarily_returns_automatically() {
+async fn temporarily_offline_host_comes_back_online_automatically() {
     let server = start_server().await;
     for service in ["cart", "stock"] {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&ephemeral=false");
@@ -369,11 +369,11 @@ async fn machine_taken_offline_temporarily_returns_automatically() {
         }
     );
     // A new node is briefly at the first feature level, and rejects this change until the level is raised.
-    let answer = wait_until("the feature level", async || {
-        Some(server.send_raw(&put).await).filter(|answer| answer.status != 503)
+    let response = wait_until("the feature level", async || {
+        Some(server.send_raw(&put).await).filter(|response| response.status != 503)
     })
     .await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    assert_eq!(response.status, 200, "{}", response.body);
     let found = get_when_ready(&server, machine).await;
     let found = found.as_array().expect("instances");
     assert!(
@@ -453,7 +453,7 @@ async fn problem_services_sort_first_and_offline_instances_are_found() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn lost_service_is_listed_until_dismissed() {
+async fn service_that_lost_all_instances_is_listed_until_dismissed() {
     let server = start_server().await;
     let register = async |service: &str, metadata: &str| {
         let form = format!("serviceName={service}&ip=10.0.0.7&port=80&metadata={metadata}");
@@ -468,7 +468,7 @@ async fn lost_service_is_listed_until_dismissed() {
     let dies_soon = "preserved.heart.beat.interval=500,preserved.heart.beat.timeout=1000,\
                      preserved.ip.delete.timeout=1000";
     register("cart", dies_soon).await;
-    // Its process has read a config over another connection.
+    // The provider's process has read a config over another connection.
     let (mut reader, stream) =
         Client::connect_with_setup(server.grpc_address(), &setup_request(), "10.0.0.7").await;
     let listened = ListenContext {
@@ -481,7 +481,7 @@ async fn lost_service_is_listed_until_dismissed() {
         config_listen_contexts: vec![listened],
         ..ConfigBatchListenRequest::default()
     };
-    assert_eq!(reader.call(&listen).await.codes(), (200, 0));
+    assert_eq!(reader.call(&listen).await.result_and_error_code(), (200, 0));
     drop((reader, stream));
     let lost = async || {
         let found = get_when_ready(&server, "/nacos/v3/console/rnacos/services").await;
@@ -580,12 +580,12 @@ async fn interactive_searches_are_case_insensitive() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
+async fn export_accepts_thousands_of_ids_and_list_counts_gray_versions() {
     let server = start_server().await;
     publish(&server, "public", "a", "1").await;
     let variant = "dataId=a&groupName=g&grayName=canary&grayRuleExp=env=canary&content=2";
-    let answer = server.post("/nacos/v3/console/cs/config/gray", variant).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/console/cs/config/gray", variant).await;
+    assert_eq!(response.status, 200, "{}", response.body);
     publish(&server, "public", "b", "1").await;
     let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?order=name").await;
     let rows = found["pageItems"].as_array().expect("a page");
@@ -594,25 +594,25 @@ async fn form_exports_thousands_of_configs_and_rows_count_gray_versions() {
     let id = rows[0]["id"].as_str().expect("an id");
     // The ID list is as long as one for 10,000 configs.
     let ids = format!("ids={id}{}", ",999999999".repeat(10_000));
-    let answer = server.post("/nacos/v3/console/cs/config/export2", &ids).await;
-    assert_eq!(answer.status, 200);
-    assert!(answer.body.starts_with("PK"), "a zip file");
+    let response = server.post("/nacos/v3/console/cs/config/export2", &ids).await;
+    assert_eq!(response.status, 200);
+    assert!(response.body.starts_with("PK"), "a zip file");
     // The export format cannot represent namespaces.
     publish(&server, "prod", "a", "1").await;
     let found = get_when_ready(&server, "/nacos/v3/console/rnacos/configs?name=a").await;
     let rows = found["pageItems"].as_array().expect("a page").iter();
     let ids: Vec<_> = rows.filter_map(|row| row["id"].as_str()).collect();
-    let answer = server
+    let response = server
         .post(
             "/nacos/v3/console/cs/config/export2",
             &format!("ids={}", ids.join(",")),
         )
         .await;
-    assert_eq!(answer.status, 400, "{}", answer.body);
+    assert_eq!(response.status, 400, "{}", response.body);
     assert!(
-        answer.body.contains("in more than one namespace"),
+        response.body.contains("in more than one namespace"),
         "{}",
-        answer.body
+        response.body
     );
     server.close().await;
 }

@@ -6,8 +6,8 @@ use serde_json::{Value, json};
 
 use crate::ldap::{ldap_account, login_token, server_with_settings};
 use engine::clock;
-use support::accounts::{create_user, token};
-use support::directory::MockDirectory;
+use support::accounts::{create_user, access_token_for};
+use support::mock_ldap::MockDirectory;
 use support::test_server::TestServer;
 
 const PROPOSALS_PATH: &str = "/v3/console/rnacos/proposals";
@@ -25,10 +25,10 @@ impl Client<'_> {
             self.1,
             body.len()
         );
-        let answer = self.0.send_raw(request).await;
-        match answer.status {
-            200 => Ok(serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take()),
-            _ => Err(answer.body),
+        let response = self.0.send_raw(request).await;
+        match response.status {
+            200 => Ok(serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take()),
+            _ => Err(response.body),
         }
     }
 
@@ -65,22 +65,22 @@ impl Client<'_> {
     }
 }
 
-async fn administrator(server: &TestServer) -> Client<'_> {
-    Client(server, token(server, "nacos").await)
+async fn admin_client(server: &TestServer) -> Client<'_> {
+    Client(server, access_token_for(server, "nacos").await)
 }
 
-fn assert_rejection_contains(answer: Result<Value, String>, part: &str) {
+fn assert_rejection_contains(response: Result<Value, String>, part: &str) {
     assert!(
-        answer.as_ref().is_err_and(|body| body.contains(part)),
-        "{part}: {answer:?}"
+        response.as_ref().is_err_and(|body| body.contains(part)),
+        "{part}: {response:?}"
     );
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn setting_rule_reports_its_effects() {
+async fn setting_approval_rule_reports_its_effects() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let missing = admin
         .send_request(
             "PUT",
@@ -99,10 +99,12 @@ async fn setting_rule_reports_its_effects() {
     assert_eq!(meant["warnings"].as_array().map(Vec::len), Some(2), "{meant}");
     assert!(meant["leftOpen"].to_string().contains("\"prompt\""), "{meant}");
     admin.send_ok("PUT", &rule).await;
-    let made = admin.propose("a: 1", None).await.expect("a proposal");
+    let created = admin.propose("a: 1", None).await.expect("a proposal");
     assert!(
-        made["warnings"].to_string().contains("too few users can approve"),
-        "{made}"
+        created["warnings"]
+            .to_string()
+            .contains("too few users can approve"),
+        "{created}"
     );
 
     let writer = Client(
@@ -123,10 +125,10 @@ async fn setting_rule_reports_its_effects() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn reader_has_proposal_limit_and_keeps_rejected_content() {
+async fn read_only_user_has_proposal_limit_and_rejected_content_is_kept() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let reader = Client(
         &server,
         create_user(&server, &admin.1, "rita", "public:*:*", "r").await,
@@ -173,21 +175,21 @@ async fn reader_has_proposal_limit_and_keeps_rejected_content() {
 async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
     let directory = MockDirectory::start_with_entries(&[]).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let off = admin.propose("sale: off", Some(3_500)).await.expect("a time");
     let on = admin
         .propose("sale: on", Some(2_000))
         .await
         .expect("an earlier time");
-    for made in [on, off] {
+    for created in [on, off] {
         admin
-            .wait_for_proposal(&made["id"], |one| one["phase"] == "published")
+            .wait_for_proposal(&created["id"], |one| one["phase"] == "published")
             .await;
     }
     server.close().await;
 
     let server = server_with_settings(&directory, &[("RNACOS_FEATURE_LEVEL_MAX", "3")]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     admin.propose("sale: on", Some(600_000)).await.expect("a time");
     assert_rejection_contains(
         admin.propose("sale: off", Some(900_000)).await,
@@ -197,11 +199,11 @@ async fn two_scheduled_changes_both_apply_or_second_is_rejected() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn only_deleted_account_loses_approval() {
+async fn approval_is_invalidated_only_if_account_is_deleted() {
     let people = ["ann", "bob", "cat"].map(|name| ldap_account(name, "right", "ops"));
     let directory = MockDirectory::start_with_entries(&people).await;
     let server = server_with_settings(&directory, &[]).await;
-    let admin = administrator(&server).await;
+    let admin = admin_client(&server).await;
     let mut approvers = Vec::new();
     for name in ["ann", "bob", "cat"] {
         approvers.push(Client(&server, login_token(&server, name, "right").await));
@@ -213,7 +215,7 @@ async fn only_deleted_account_loses_approval() {
             .await
             .expect("an approval");
     }
-    // Ann has been renamed, Bob enters a wrong password, and Cat has left.
+    // In LDAP, Ann is renamed and Cat is deleted; Bob enters a wrong password.
     directory.modify_entries(|entries| {
         entries.retain(|entry| !entry.dn.starts_with("uid=cat"));
         let values = entries.iter_mut().flat_map(|entry| &mut entry.attributes);
@@ -222,10 +224,10 @@ async fn only_deleted_account_loses_approval() {
             .for_each(|(_, value)| value.push('a'));
     });
     for name in ["ann", "bob", "cat"] {
-        let answer = server
+        let response = server
             .post("/nacos/v1/auth/login", &format!("username={name}&password=other"))
             .await;
-        assert_eq!(answer.status, 403, "{answer:?}");
+        assert_eq!(response.status, 403, "{response:?}");
     }
     admin.wait_for_proposal(&id, |one| one["given"] == 2).await;
     assert_rejection_contains(

@@ -53,7 +53,7 @@ async fn stop_rejecting(server: &TestServer) {
     );
 }
 
-fn instance(kind: &'static str, service: &'static str) -> InstanceRequest<'static> {
+fn instance_request(kind: &'static str, service: &'static str) -> InstanceRequest<'static> {
     InstanceRequest {
         service_name: service.into(),
         kind: kind.into(),
@@ -66,7 +66,7 @@ fn instance(kind: &'static str, service: &'static str) -> InstanceRequest<'stati
     }
 }
 
-async fn is_listed(server: &TestServer, service: &str) -> bool {
+async fn is_instance_listed(server: &TestServer, service: &str) -> bool {
     let list = server
         .get(&format!("/nacos/v1/ns/instance/list?serviceName={service}"))
         .await;
@@ -83,7 +83,7 @@ async fn rejected_registration_and_subscription_take_effect_later() {
     };
     assert_eq!(
         client
-            .send_request(&instance("registerInstance", "shop"))
+            .send_request(&instance_request("registerInstance", "shop"))
             .await
             .body["errorCode"],
         503
@@ -100,9 +100,11 @@ async fn rejected_registration_and_subscription_take_effect_later() {
 }
 
 #[tokio::test]
-async fn pending_redo_does_not_mark_node_full() {
+async fn pending_retry_does_not_mark_node_at_capacity() {
     let (server, mut client) = rejecting_server().await;
-    client.send_request(&instance("registerInstance", "shop")).await;
+    client
+        .send_request(&instance_request("registerInstance", "shop"))
+        .await;
     wait_until("the repeated request is refused too", async || {
         let metrics = server.get("/metrics").await.body;
         let value = |name: &str| -> u64 {
@@ -110,7 +112,7 @@ async fn pending_redo_does_not_mark_node_full() {
             value.expect("the metric").trim().parse().expect("a number")
         };
         assert!(value("rnacos_grpc_requests_in_flight ") <= 1);
-        // One rejection each for the check of the limit, the request, and its retry.
+        // Expect three rejections: the probe that the rate limit is active, the request, and its retry.
         value("rnacos_requests_shed_total{reason=\"limit\"} ") >= 3
     })
     .await;
@@ -122,21 +124,23 @@ async fn deregistration_and_disconnect_cancel_rejected_registration() {
     let (server, mut client) = rejecting_server().await;
     let mut leaving = Client::connect_to_address(server.grpc_address()).await;
     leaving
-        .send_request(&instance("registerInstance", "disconnected"))
+        .send_request(&instance_request("registerInstance", "disconnected"))
         .await;
     drop(leaving);
     client
-        .send_request(&instance("registerInstance", "deregistered"))
+        .send_request(&instance_request("registerInstance", "deregistered"))
         .await;
     client
-        .send_request(&instance("deregisterInstance", "deregistered"))
+        .send_request(&instance_request("deregisterInstance", "deregistered"))
         .await;
-    client.send_request(&instance("registerInstance", "wanted")).await;
+    client
+        .send_request(&instance_request("registerInstance", "wanted"))
+        .await;
     stop_rejecting(&server).await;
     wait_until("the last one is listed", async || {
-        is_listed(&server, "wanted").await
+        is_instance_listed(&server, "wanted").await
     })
     .await;
-    assert!(!is_listed(&server, "deregistered").await && !is_listed(&server, "disconnected").await);
+    assert!(!is_instance_listed(&server, "deregistered").await && !is_instance_listed(&server, "disconnected").await);
     server.close().await;
 }

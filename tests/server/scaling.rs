@@ -6,9 +6,9 @@
 
 mod console;
 mod divergence;
+mod isolated_reads;
 mod naming;
-mod operators;
-mod reading;
+mod admin_queries;
 mod server_list;
 mod starting;
 mod writers;
@@ -33,11 +33,11 @@ async fn cluster_scales_1_3_5_3_under_writes() {
     }
     cluster.wait_for_voters(&[1, 2, 3, 4, 5]).await;
     for id in [5, 4] {
-        let out = cluster.run_action_ok(ClusterAction::Remove { id }).await;
+        let out = cluster.run_command_ok(ClusterAction::Remove { id }).await;
         assert!(out.contains("from the cluster (members: "), "{out}");
         // Clients may still send requests to the removed node until it notices its removal. Its responses must be
         // correct.
-        let gone = cluster.take(id);
+        let gone = cluster.take_node(id);
         let sentence = with_timeout("it finds out", gone.server().failed()).await;
         assert!(sentence.contains("was removed from the cluster"), "{sentence}");
         gone.stop().await;
@@ -57,8 +57,8 @@ async fn removed_leader_transfers_leadership_and_exits() {
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
     let leader = cluster.leader().await;
-    cluster.run_action_ok(ClusterAction::Remove { id: leader }).await;
-    let gone = cluster.take(leader);
+    cluster.run_command_ok(ClusterAction::Remove { id: leader }).await;
+    let gone = cluster.take_node(leader);
     let sentence = with_timeout("it finds out", gone.server().failed()).await;
     assert!(sentence.contains("was removed from the cluster"), "{sentence}");
     gone.stop().await;
@@ -73,11 +73,11 @@ async fn removed_leader_transfers_leadership_and_exits() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn dead_node_is_removed_and_rejoins_wiped() {
+async fn dead_node_is_removed_and_rejoins_with_empty_data_dir() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
-    let dead = cluster.take(3);
+    let dead = cluster.take_node(3);
     let port = dead.grpc_port();
     dead.stop().await;
     writers.set_addresses(cluster.http_addresses());
@@ -87,22 +87,23 @@ async fn dead_node_is_removed_and_rejoins_wiped() {
     assert!(!view.is_healthy(), "{view}");
     assert!(view.to_string().contains("rnacos cluster remove 3"), "{view}");
     // Node 3 is down. If node 2 were removed as well, there would be no majority.
-    let refusal = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 2 })
+    let rejection = cluster
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 2 })
         .await;
-    assert!(refusal.contains("without a majority"), "{refusal}");
+    assert!(rejection.contains("without a majority"), "{rejection}");
 
-    // The ID belongs to the lost data directory, so the new node is rejected with a message that says what to do.
-    let wiped = Node::fresh(3).at_port(port).joining(cluster.peer_address());
+    // The node ID is still bound to the lost data directory, so the new node is rejected with a message that
+    // says what to do.
+    let wiped = Node::with_empty_data_dir(3).with_port(port).with_join_address(cluster.peer_address());
     let error = wiped.try_start().await.err().expect("the id is still a member's");
     assert!(
         format!("{error:#}").contains("rnacos cluster remove 3"),
         "{error:#}"
     );
 
-    cluster.run_action_ok(ClusterAction::Remove { id: 3 }).await;
+    cluster.run_command_ok(ClusterAction::Remove { id: 3 }).await;
     let again = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 3 })
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 3 })
         .await;
     assert!(again.contains("not a member"), "{again}");
     let back = wiped.try_start().await.expect("it joins after the removal");
@@ -128,13 +129,13 @@ async fn nodes_restarted_at_new_addresses_are_found() {
     for moving in [&[2_u64][..], &[2, 3]] {
         let mut stopped = Vec::new();
         for id in moving {
-            stopped.push(cluster.take(*id).stop_keeping_data().await);
+            stopped.push(cluster.take_node(*id).stop_keeping_data().await);
         }
         if moving.len() == 2 {
             // Without a leader the new addresses cannot be stored in the membership.
             cluster
                 .node(1)
-                .wait("give up leading or following", |status| status.leader().is_none())
+                .wait_for_status("give up leading or following", |status| status.leader().is_none())
                 .await;
         }
         for node in stopped {
@@ -157,7 +158,7 @@ async fn nodes_restarted_at_new_addresses_are_found() {
 #[tokio::test(flavor = "multi_thread")]
 async fn corrected_address_replaces_wrong_one() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
-    let mut node = cluster.take(3).stop_keeping_data().await;
+    let mut node = cluster.take_node(3).stop_keeping_data().await;
     let wrong = support::ports::free();
     node.wrong_port = Some(wrong);
     let running = node.try_start().await.expect("it starts");
@@ -167,7 +168,10 @@ async fn corrected_address_replaces_wrong_one() {
             .values()
             .any(|member| member.address.ends_with(&format!(":{wrong}")))
     };
-    cluster.node(1).wait("learn the wrong address", is_wrong).await;
+    cluster
+        .node(1)
+        .wait_for_status("learn the wrong address", is_wrong)
+        .await;
     let mut node = running.stop_keeping_data().await;
     node.wrong_port = None;
     cluster.add(node.try_start().await.expect("it starts again"));
@@ -180,18 +184,18 @@ async fn lagging_node_gets_snapshot_under_writes() {
     let mut cluster = Cluster::start_with_voters(3, small_log_tuning()).await;
     let writers = Writers::start(2, cluster.http_addresses());
     writers.wait_for_writes(3).await;
-    let behind = cluster.take(3).stop_keeping_data().await;
+    let behind = cluster.take_node(3).stop_keeping_data().await;
     writers.set_addresses(cluster.http_addresses());
     let end = behind.last_log_index();
     // Afterwards the logs of both other nodes begin after the end of this node's log, so it needs a snapshot.
     for id in [1, 2] {
         cluster
             .node(id)
-            .wait("cut its log", |status| status.raft.base > end)
+            .wait_for_status("cut its log", |status| status.raft.base > end)
             .await;
     }
     let node = behind.try_start().await.expect("it starts");
-    node.wait("install a snapshot", |status| {
+    node.wait_for_status("install a snapshot", |status| {
         status.counts.snapshots_installed > 0
     })
     .await;
@@ -210,7 +214,7 @@ async fn rolling_restart_under_writes_loses_nothing() {
     let writers = Writers::start(3, cluster.http_addresses());
     for id in 1..=3 {
         writers.wait_for_writes(5).await;
-        let stopped = cluster.take(id).stop_keeping_data().await;
+        let stopped = cluster.take_node(id).stop_keeping_data().await;
         writers.set_addresses(cluster.http_addresses());
         writers.wait_for_writes(5).await;
         cluster.add(stopped.try_start().await.expect("it starts again"));
@@ -228,7 +232,7 @@ async fn rolling_restart_under_writes_loses_nothing() {
 async fn idle_leader_stops_without_timeouts() {
     let mut cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     let leader = cluster.leader().await;
-    let node = cluster.take(leader);
+    let node = cluster.take_node(leader);
     let consensus = node.server().consensus().clone();
     // `stop` fails if a step of the shutdown times out. Only the leadership transfer needs a separate check.
     node.stop().await;
@@ -242,7 +246,7 @@ async fn leadership_transfers_to_requested_node() {
     let leader = cluster.leader().await;
     let to = (1..=3).find(|id| *id != leader).expect("another one");
     let reported = cluster
-        .run_action_ok(ClusterAction::Transfer { id: Some(to) })
+        .run_command_ok(ClusterAction::Transfer { id: Some(to) })
         .await;
     assert!(
         reported.starts_with(&format!("node {to} is now the leader")),
@@ -250,21 +254,21 @@ async fn leadership_transfers_to_requested_node() {
     );
     assert_eq!(cluster.leader().await, to);
     let reported = cluster
-        .run_action_ok(ClusterAction::Transfer { id: Some(to) })
+        .run_command_ok(ClusterAction::Transfer { id: Some(to) })
         .await;
     assert_eq!(reported, format!("node {to} is already the leader"));
-    let reported = cluster.run_action_ok(ClusterAction::Transfer { id: None }).await;
+    let reported = cluster.run_command_ok(ClusterAction::Transfer { id: None }).await;
     assert!(reported.contains("is now the leader"), "{reported}");
     assert_ne!(cluster.leader().await, to);
     let reported = cluster
-        .run_action_expecting_rejection(ClusterAction::Transfer { id: Some(9) })
+        .run_command_expecting_rejection(ClusterAction::Transfer { id: Some(9) })
         .await;
     assert!(reported.contains("node 9 is not a member"), "{reported}");
     cluster.stop().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn add_explains_joining_and_creates_no_member() {
+async fn cluster_add_prints_join_instructions_without_adding_member() {
     let cluster = Cluster::start_with_voters(1, Tuning::default()).await;
     let address = cluster.peer_address();
     let add = |id, address: &str| ClusterAction::Add {
@@ -272,7 +276,7 @@ async fn add_explains_joining_and_creates_no_member() {
         address: address.to_owned(),
     };
     let reported = cluster
-        .run_action_expecting_rejection(add(2, "127.0.0.1:1"))
+        .run_command_expecting_rejection(add(2, "127.0.0.1:1"))
         .await;
     for word in [
         "RNACOS_RAFT_NODE_ID=2",
@@ -280,17 +284,17 @@ async fn add_explains_joining_and_creates_no_member() {
     ] {
         assert!(reported.contains(word), "{reported}");
     }
-    let reported = cluster.run_action_ok(add(1, &address)).await;
+    let reported = cluster.run_command_ok(add(1, &address)).await;
     assert!(reported.contains("already"), "{reported}");
     let reported = cluster
-        .run_action_expecting_rejection(add(1, "127.0.0.1:1"))
+        .run_command_expecting_rejection(add(1, "127.0.0.1:1"))
         .await;
     assert!(
         reported.contains("is not responding at 127.0.0.1:1"),
         "{reported}"
     );
     let reported = cluster
-        .run_action_expecting_rejection(ClusterAction::Remove { id: 1 })
+        .run_command_expecting_rejection(ClusterAction::Remove { id: 1 })
         .await;
     assert!(reported.contains("last voter"), "{reported}");
     cluster.stop().await;
@@ -301,28 +305,28 @@ async fn cluster_command_prints_text_and_json() {
     let cluster = Cluster::start_with_voters(3, Tuning::default()).await;
     cluster.wait_until_applied().await;
     let server = cluster.peer_address();
-    let (code, out, err) = command(&["cluster", "status", "--at", &server]).await;
+    let (code, out, err) = run_binary(&["cluster", "status", "--at", &server]).await;
     assert_eq!((code, err.as_str()), (0, ""), "{out}");
     assert!(out.contains("ID  ADDRESS"), "{out}");
     assert_eq!(out.matches("ok\n").count(), 3, "{out}");
-    let (code, out, _) = command(&["cluster", "status", "--json", "--at", &server]).await;
+    let (code, out, _) = run_binary(&["cluster", "status", "--json", "--at", &server]).await;
     assert_eq!(code, 0, "{out}");
     let view: serde_json::Value = serde_json::from_str(&out).expect("JSON");
     assert_eq!(view["members"].as_array().map(Vec::len), Some(3), "{out}");
     assert_eq!(view["attention"].as_array().map(Vec::len), Some(0), "{out}");
-    let (code, _, err) = command(&["cluster", "remove", "7", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "remove", "7", "--at", &server]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
         err.contains("node 7 is not a member of this cluster (members: 1, 2, 3)"),
         "{err}"
     );
-    let (code, out, _) = command(&["cluster", "transfer", "7", "--json", "--at", &server]).await;
+    let (code, out, _) = run_binary(&["cluster", "transfer", "7", "--json", "--at", &server]).await;
     assert_eq!(code, 1, "{out}");
     assert!(out.starts_with(r#"{"outcome":"not-done","#), "{out}");
-    let (code, _, err) = command(&["cluster", "remove", "0", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "remove", "0", "--at", &server]).await;
     assert_eq!(code, 2, "{err}");
     cluster.stop().await;
-    let (code, _, err) = command(&["cluster", "status", "--at", &server]).await;
+    let (code, _, err) = run_binary(&["cluster", "status", "--at", &server]).await;
     assert_eq!(code, 1, "{err}");
     assert!(
         err.contains("no member is responding") && err.contains("--at HOST:PORT"),
@@ -331,7 +335,7 @@ async fn cluster_command_prints_text_and_json() {
 }
 
 /// Runs the binary. Returns exit code, standard output and standard error.
-async fn command(arguments: &[&str]) -> (i32, String, String) {
+async fn run_binary(arguments: &[&str]) -> (i32, String, String) {
     let mut command = std::process::Command::new(env!("CARGO_BIN_EXE_rnacos"));
     command
         .args(arguments)

@@ -9,27 +9,27 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpListener;
 
-/// How the receiver responds.
+/// How the mock webhook receiver responds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum ReceiverBehavior {
     Accepts,
     Refuses,
     /// Responds with a 10 MB body.
-    Talks,
+    LargeResponse,
     /// Accepts only messages with at most this many changes, like a proxy that limits the request size.
-    Small(usize),
+    SizeLimited(usize),
     /// Asks the sender to retry after 7 s.
     Busy,
     /// Asks the sender to stop sending messages.
     Gone,
 }
 
-/// A received message.
+/// A webhook request that the mock receiver got.
 #[derive(Clone, Debug)]
 struct ReceivedMessage {
     head: String,
     body: Value,
-    mood: ReceiverBehavior,
+    behavior: ReceiverBehavior,
 }
 
 impl ReceivedMessage {
@@ -39,26 +39,26 @@ impl ReceivedMessage {
         found.map_or("", |(_, value)| value)
     }
 
-    fn targets(&self) -> Vec<&str> {
+    fn change_targets(&self) -> Vec<&str> {
         let changes = self.body["changes"].as_array().into_iter().flatten();
         changes.filter_map(|change| change["target"].as_str()).collect()
     }
 }
 
 #[derive(Clone)]
-struct Receiver {
+struct MockReceiver {
     url: String,
-    mood: Arc<Mutex<ReceiverBehavior>>,
+    behavior: Arc<Mutex<ReceiverBehavior>>,
     received: Arc<Mutex<Vec<ReceivedMessage>>>,
 }
 
-impl Receiver {
-    async fn open() -> Receiver {
+impl MockReceiver {
+    async fn open() -> MockReceiver {
         let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
         let address = listener.local_addr().expect("its address");
-        let receiver = Receiver {
+        let receiver = MockReceiver {
             url: format!("http://{address}/hook?token=hidden"),
-            mood: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
+            behavior: Arc::new(Mutex::new(ReceiverBehavior::Accepts)),
             received: Arc::default(),
         };
         let here = receiver.clone();
@@ -76,17 +76,17 @@ impl Receiver {
                     }
                     assert!(count > 0, "half a request: {text}");
                 };
-                let mood = *here.mood.lock().expect("the mood");
-                let received = ReceivedMessage { head, body, mood };
-                let count = received.targets().len();
+                let behavior = *here.behavior.lock().expect("the receiver behavior");
+                let received = ReceivedMessage { head, body, behavior };
+                let count = received.change_targets().len();
                 here.received.lock().expect("the messages").push(received);
-                let (status, length) = match mood {
-                    ReceiverBehavior::Small(most) if count > most => ("413 Content Too Large", 2),
-                    ReceiverBehavior::Accepts | ReceiverBehavior::Small(_) => ("200 OK", 2),
+                let (status, length) = match behavior {
+                    ReceiverBehavior::SizeLimited(max) if count > max => ("413 Content Too Large", 2),
+                    ReceiverBehavior::Accepts | ReceiverBehavior::SizeLimited(_) => ("200 OK", 2),
                     ReceiverBehavior::Refuses => ("500 Internal Server Error", 2),
                     ReceiverBehavior::Busy => ("429 Too Many Requests\r\nretry-after: 7", 2),
                     ReceiverBehavior::Gone => ("410 Gone", 2),
-                    ReceiverBehavior::Talks => ("200 OK", 10 << 20),
+                    ReceiverBehavior::LargeResponse => ("200 OK", 10 << 20),
                 };
                 let head =
                     format!("HTTP/1.1 {status}\r\ncontent-length: {length}\r\nconnection: close\r\n\r\n");
@@ -111,18 +111,18 @@ impl Receiver {
 
 async fn add_webhook(server: &TestServer, url: &str, more: &str) -> Value {
     let url = url.replace(':', "%3A").replace('?', "%3F").replace('=', "%3D");
-    let answer = server
+    let response = server
         .post("/nacos/v3/console/rnacos/webhooks", &format!("url={url}{more}"))
         .await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    assert_eq!(response.status, 200, "{}", response.body);
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
 async fn publish(server: &TestServer, data_id: &str, content: &str) {
     let form = format!("dataId={data_id}&groupName=g&content={content}&message=why");
-    let answer = server.post("/nacos/v3/admin/cs/config", &form).await;
-    assert_eq!(answer.status, 200, "{}", answer.body);
+    let response = server.post("/nacos/v3/admin/cs/config", &form).await;
+    assert_eq!(response.status, 200, "{}", response.body);
 }
 
 /// Imports configs named `c0`, `c1` and so on from a zip file.
@@ -147,10 +147,10 @@ async fn import(server: &TestServer, count: usize) {
 }
 
 async fn send_test_message(server: &TestServer) -> Value {
-    let answer = server
+    let response = server
         .post("/nacos/v3/console/rnacos/webhooks/test", "number=1")
         .await;
-    let body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let body: Value = serde_json::from_str(&response.body).expect("JSON");
     body["data"].clone()
 }
 
@@ -161,15 +161,20 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::open(&settings).await;
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     publish(&server, "before", "0").await;
     let filter = "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%2C%22dataId%22%3A%22a*%22%7D";
-    let made = add_webhook(&server, &receiver.url, filter).await;
-    assert!(made["secret"].as_str().expect("a secret").starts_with("whsec_"));
+    let created = add_webhook(&server, &receiver.url, filter).await;
+    assert!(
+        created["secret"]
+            .as_str()
+            .expect("a secret")
+            .starts_with("whsec_")
+    );
     publish(&server, "b", "1").await;
     publish(&server, "a1", "1").await;
-    let first = receiver.wait_for_message(|one| !one.targets().is_empty()).await;
-    assert_eq!(first.targets(), ["public:g:config/a1"]);
+    let first = receiver.wait_for_message(|one| !one.change_targets().is_empty()).await;
+    assert_eq!(first.change_targets(), ["public:g:config/a1"]);
     let change = &first.body["changes"][0];
     assert_eq!(
         (&change["reason"], &change["action"]),
@@ -191,33 +196,33 @@ async fn changes_are_delivered_in_order_regardless_of_responses() {
     );
 
     // Rejected changes are resent, together with the changes since then.
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Refuses;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Refuses;
     publish(&server, "a2", "1").await;
     receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Refuses)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::Refuses)
         .await;
     publish(&server, "a3", "1").await;
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Talks;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::LargeResponse;
     let again = receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Talks)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::LargeResponse)
         .await;
-    assert_eq!(again.targets(), ["public:g:config/a2", "public:g:config/a3"]);
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Accepts;
+    assert_eq!(again.change_targets(), ["public:g:config/a2", "public:g:config/a3"]);
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Accepts;
     publish(&server, "a4", "1").await;
     let last = receiver
-        .wait_for_message(|one| one.targets().contains(&"public:g:config/a4"))
+        .wait_for_message(|one| one.change_targets().contains(&"public:g:config/a4"))
         .await;
     assert_eq!(
-        last.targets(),
+        last.change_targets(),
         ["public:g:config/a4"],
         "a long answer is one, too"
     );
 
     let attempts = wait_until("the last attempt is listed", async || {
-        let answer = server
+        let response = server
             .get("/nacos/v3/console/rnacos/webhooks/deliveries?number=1")
             .await;
-        let attempts = serde_json::from_str::<Value>(&answer.body).expect("JSON")["data"].take();
+        let attempts = serde_json::from_str::<Value>(&response.body).expect("JSON")["data"].take();
         attempts.as_array().filter(|all| all.len() == 4).cloned()
     })
     .await;
@@ -249,8 +254,8 @@ async fn size_limited_receiver_gets_smaller_messages() {
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::open(&settings).await;
-    let receiver = Receiver::open().await;
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Small(30);
+    let receiver = MockReceiver::open().await;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::SizeLimited(30);
     publish(&server, "before", "0").await;
     add_webhook(
         &server,
@@ -260,11 +265,11 @@ async fn size_limited_receiver_gets_smaller_messages() {
     .await;
     import(&server, COUNT).await;
     receiver
-        .wait_for_message(|one| one.targets().len() <= 30 && one.targets().contains(&"public:g:config/c99"))
+        .wait_for_message(|one| one.change_targets().len() <= 30 && one.change_targets().contains(&"public:g:config/c99"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
-    let accepted = received.iter().filter(|one| one.targets().len() <= 30);
-    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::targets).collect();
+    let accepted = received.iter().filter(|one| one.change_targets().len() <= 30);
+    let targets: Vec<_> = accepted.flat_map(ReceivedMessage::change_targets).collect();
     let wanted: Vec<_> = (0..COUNT)
         .map(|number| format!("public:g:config/c{number}"))
         .collect();
@@ -272,17 +277,17 @@ async fn size_limited_receiver_gets_smaller_messages() {
     server.close().await;
 }
 
-/// A new leader resumes where its predecessor stopped. Here it is the same server after a restart.
+/// A new leader resumes webhook delivery where its predecessor stopped. Here it is the same server after a restart.
 #[tokio::test(flavor = "multi_thread")]
 async fn import_is_delivered_completely_across_leader_restart() {
     const COUNT: usize = 1_000;
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let settings = [
         ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
         ("RNACOS_WEBHOOK_NETWORKS", "127.0.0.0/8"),
     ];
     let server = TestServer::start_in_directory(Arc::clone(&dir), &settings).await;
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     server
         .wait_for_feature_level(&domain::state::FEATURE_LEVEL_MAX.to_string())
         .await;
@@ -292,7 +297,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
 
     let server = TestServer::start_in_directory(dir, &settings).await;
     receiver
-        .wait_for_message(|one| one.targets().contains(&"public:g:config/c999"))
+        .wait_for_message(|one| one.change_targets().contains(&"public:g:config/c999"))
         .await;
     let received = receiver.received.lock().expect("the messages").clone();
     let mut numbers = Vec::new();
@@ -305,7 +310,7 @@ async fn import_is_delivered_completely_across_leader_restart() {
                 .map(|change| change["number"].as_u64())
                 .collect::<Vec<_>>(),
         );
-        targets.extend(message.targets().into_iter().map(str::to_owned));
+        targets.extend(message.change_targets().into_iter().map(str::to_owned));
     }
     assert!(
         numbers.iter().all(|numbers| numbers.is_sorted()),
@@ -328,7 +333,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
     let warn =
         "PUT /nacos/v3/console/rnacos/syntax?mode=warn HTTP/1.1\r\nhost: x\r\ncontent-length: 0\r\n\r\n";
     assert_eq!(server.send_raw(warn).await.status, 200);
-    let receiver = Receiver::open().await;
+    let receiver = MockReceiver::open().await;
     add_webhook(&server, &receiver.url, "&form=slack").await;
     add_webhook(&server, &receiver.url, "&form=slack&language=zh").await;
     publish(&server, "a.yaml", "sk-live%3A%201%0Ask-live%3A%202").await;
@@ -352,7 +357,7 @@ async fn chat_messages_are_localized_and_omit_config_content() {
 /// The backup predates the webhook, so the restored cluster has no record of what was sent.
 #[tokio::test(flavor = "multi_thread")]
 async fn sequence_numbers_do_not_repeat_after_restore() {
-    let (files, receiver) = (tempfile::tempdir().expect("a folder"), Receiver::open().await);
+    let (files, receiver) = (tempfile::tempdir().expect("a directory"), MockReceiver::open().await);
     let number_of_a_change = async |server: &TestServer, data_id: &str| {
         add_webhook(
             server,
@@ -362,7 +367,7 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
         .await;
         publish(server, data_id, "1").await;
         let target = format!("public:g:config/{data_id}");
-        let message = receiver.wait_for_message(|one| one.targets() == [&target]).await;
+        let message = receiver.wait_for_message(|one| one.change_targets() == [&target]).await;
         message.body["changes"][0]["number"].as_u64().expect("a number")
     };
     let server = TestServer::open(&SETTINGS).await;
@@ -371,18 +376,18 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
     backup
         .env_clear()
         .env("RNACOS_URL", format!("http://{}", server.address()));
-    let made = backup
+    let created = backup
         .arg("backup")
         .arg(&file)
         .arg("--without-users")
         .output()
         .expect("it runs");
-    assert!(made.status.success(), "{made:?}");
+    assert!(created.status.success(), "{created:?}");
     let before = number_of_a_change(&server, "before").await;
     assert!(before < 10, "the number of the audit log: {before}");
     server.close().await;
 
-    let dir = Arc::new(tempfile::tempdir().expect("a folder"));
+    let dir = Arc::new(tempfile::tempdir().expect("a directory"));
     let backup = engine::backup::Backup::open(&file).expect("a backup");
     backup.restore(dir.path(), 1, "127.0.0.1:0").expect("restored");
     let server = TestServer::start_in_directory(dir, &SETTINGS).await;
@@ -396,8 +401,8 @@ async fn sequence_numbers_do_not_repeat_after_restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
-    let (server, receiver) = (TestServer::open(&SETTINGS).await, Receiver::open().await);
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Busy;
+    let (server, receiver) = (TestServer::open(&SETTINGS).await, MockReceiver::open().await);
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Busy;
     // The form escapes the `%` of `%23` once more.
     let url = receiver.url.replace("://", "://ci:hidden%2523@");
     add_webhook(&server, &url, "&filter=%7B%22kinds%22%3A%5B%22config%22%5D%7D").await;
@@ -405,9 +410,9 @@ async fn receiver_gets_credentials_and_can_pause_or_stop_delivery() {
     let first = receiver.wait_for_message(|_| true).await;
     // The expected value is "ci:hidden#" in Base64.
     assert_eq!(first.header("authorization"), "Basic Y2k6aGlkZGVuIw==");
-    *receiver.mood.lock().expect("the mood") = ReceiverBehavior::Gone;
+    *receiver.behavior.lock().expect("the receiver behavior") = ReceiverBehavior::Gone;
     let second = receiver
-        .wait_for_message(|one| one.mood == ReceiverBehavior::Gone)
+        .wait_for_message(|one| one.behavior == ReceiverBehavior::Gone)
         .await;
     let sent_ms = |one: &ReceivedMessage| one.body["sentMs"].as_i64().expect("a time");
     assert!(sent_ms(&second) - sent_ms(&first) >= 7_000);

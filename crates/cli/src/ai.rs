@@ -1,7 +1,7 @@
 //! `rnacos mcp …`, `rnacos agent …`, `rnacos prompt …` and `rnacos skill …`
 
 mod directory;
-mod documents;
+mod mcp_and_agents;
 mod mcp_file;
 pub(crate) mod promotion;
 mod publishing;
@@ -14,10 +14,10 @@ use serde_json::Value;
 
 use self::publishing::{AiWriteRequest, NewVersion, VersionPublishResult, outcome_message};
 use crate::arguments::ai::{
-    ChangeFlags, DeleteOptions, DocumentCommand, NamespaceTarget, PromptCommand, SkillCommand,
+    ChangeFlags, DeleteOptions, McpOrAgentCommand, NamespaceTarget, PromptCommand, SkillCommand,
 };
 use crate::config::text_file::read_text;
-use crate::output::{field, format_count};
+use crate::output::{field_or_empty, format_count};
 use crate::{CommandResult, Context, Failure, Output, release};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::version::{self, Version};
@@ -34,8 +34,8 @@ pub(super) enum AiEntryKind {
 }
 
 impl AiEntryKind {
-    /// Path of the routes for this kind, relative to `/v3/admin/ai`.
-    fn path(self) -> &'static str {
+    /// API path for this kind of AI registry entry, relative to `/v3/admin/ai`.
+    fn api_path(self) -> &'static str {
         match self {
             AiEntryKind::Mcp => "/mcp",
             AiEntryKind::Agent => "/a2a",
@@ -44,7 +44,7 @@ impl AiEntryKind {
         }
     }
 
-    /// The request parameter that carries the entry's name.
+    /// The request parameter that carries the name of the MCP server, agent, prompt or skill.
     fn name_parameter(self) -> &'static str {
         match self {
             AiEntryKind::Mcp => "mcpName",
@@ -63,9 +63,9 @@ impl AiEntryKind {
         }
     }
 
-    /// Extracts the entry's name from a row of a list response.
-    fn name(self, row: &Value) -> String {
-        field(
+    /// Extracts the name of an AI registry entry from a row of a list response.
+    fn entry_name(self, row: &Value) -> String {
+        field_or_empty(
             row,
             if self == AiEntryKind::Prompt {
                 "promptKey"
@@ -100,7 +100,7 @@ impl NamespaceTarget {
     }
 }
 
-async fn list(
+async fn list_entries(
     kind: AiEntryKind,
     pattern: &str,
     place: &NamespaceTarget,
@@ -114,16 +114,16 @@ async fn list(
     ];
     let found = context
         .client
-        .extension_list(&format!("/v3/admin/ai{}/list", kind.path()), &params)
+        .fetch_all_extension_pages(&format!("/v3/admin/ai{}/list", kind.api_path()), &params)
         .await?;
     let rows = found.iter().map(|row| {
-        let description = field(row, "description")
+        let description = field_or_empty(row, "description")
             .lines()
             .next()
             .unwrap_or_default()
             .to_owned();
         [
-            kind.name(row),
+            kind.entry_name(row),
             kind.latest_version(row).unwrap_or_else(|| "-".to_owned()),
             description,
         ]
@@ -150,11 +150,11 @@ async fn latest_version(
         ("search", "accurate"),
         (kind.name_parameter(), name),
     ];
-    let path = format!("/v3/admin/ai{}/list", kind.path());
-    match context.client.extension_list(&path, &params).await {
+    let path = format!("/v3/admin/ai{}/list", kind.api_path());
+    match context.client.fetch_all_extension_pages(&path, &params).await {
         Ok(rows) => Ok(rows
             .iter()
-            .find(|row| kind.name(row) == name)
+            .find(|row| kind.entry_name(row) == name)
             .and_then(|row| kind.latest_version(row))),
         Err(ClientError::NotAllowed(_)) => Ok(None),
         Err(error) => Err(error.into()),
@@ -162,11 +162,11 @@ async fn latest_version(
 }
 
 /// Message suffix for a published version that did not become the latest.
-fn not_latest_suffix(latest: &str) -> String {
+fn not_latest_version_hint(latest: &str) -> String {
     format!("; clients that do not specify a version still get {latest}, which remains the latest version")
 }
 
-/// Returns the server's error message if the entry or version does not exist.
+/// Returns the server's error message if the AI registry entry or its version does not exist.
 async fn not_found_message(
     context: &mut Context,
     kind: AiEntryKind,
@@ -184,20 +184,20 @@ async fn not_found_message(
         (AiEntryKind::Agent, None) => "/version/list",
         _ => "",
     };
-    let path = format!("/v3/admin/ai{}{end}", kind.path());
+    let path = format!("/v3/admin/ai{}{end}", kind.api_path());
     match context
         .client
         .request_extension(Method::GET, &path, &params)
         .await
     {
         Ok(_) => Ok(None),
-        Err(ClientError::NotFound(why)) => Ok(Some(why)),
+        Err(ClientError::NotFound(reason)) => Ok(Some(reason)),
         Err(error) => Err(error),
     }
 }
 
-/// Asks for confirmation before changing a protected server.
-fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
+/// Asks for confirmation before a change if the profile sets `RNACOS_PROTECTED`.
+fn confirm_if_protected(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) -> Result<(), Failure> {
     match (route.is_dry_run, route.becomes_proposal()) {
         (true, _) => Ok(()),
         (false, true) => context.confirm_write(&format!("propose to {verb} {what}")),
@@ -205,7 +205,7 @@ fn confirm(context: &Context, verb: &str, what: &str, route: &ReleaseOptions) ->
     }
 }
 
-async fn remove(
+async fn remove_entry(
     kind: AiEntryKind,
     name: &str,
     deleted: &DeleteOptions,
@@ -213,7 +213,7 @@ async fn remove(
     place: &NamespaceTarget,
     settings: &Settings,
 ) -> CommandResult {
-    let (mut context, route) = (place.write_context(settings).await?, way.route.route());
+    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
     let (whole, kept) = (
         format!("{} {name}", kind.display_name()),
         deleted.keep.map(|kept| kept.to_string()),
@@ -226,15 +226,15 @@ async fn remove(
         (None, Some(kept)) => (format!("old versions of {whole}"), Some(("keep", kept.as_str()))),
         (None, None) => (whole, None),
     };
-    // Except for MCP servers, the server responds "ok" even if the entry does not exist. An unreadable entry can still
-    // be deleted.
+    // Except for MCP servers, the server responds "ok" even if the entry does not exist. A user without read
+    // permission can still delete the entry.
     if kind != AiEntryKind::Mcp
-        && let Ok(Some(why)) =
+        && let Ok(Some(reason)) =
             not_found_message(&mut context, kind, name, deleted.release.as_deref(), place).await
     {
-        return Output::already_removed_result(context.json, deleted.existence.must_exist, why);
+        return Output::already_removed_result(context.json, deleted.existence.must_exist, reason);
     }
-    confirm(&context, "delete", &what, &route)?;
+    confirm_if_protected(&context, "delete", &what, &route)?;
     let mut params = vec![
         ("namespaceId", place.namespace.as_str()),
         (kind.name_parameter(), name),
@@ -247,8 +247,8 @@ async fn remove(
         ""
     };
     let change = AiWriteRequest {
-        verb: Method::DELETE,
-        path: &format!("{}{end}", kind.path()),
+        method: Method::DELETE,
+        path: &format!("{}{end}", kind.api_path()),
         params: &params,
         file: None,
     };
@@ -260,41 +260,41 @@ async fn remove(
             kind.display_name()
         );
     }
-    Ok(release::output(
+    Ok(release::release_output(
         &context,
         outcome_message(["delete", "deleted"], &what, &released, &route),
         &released,
     ))
 }
 
-pub(super) async fn run_document_command(
+pub(super) async fn run_mcp_or_agent_command(
     kind: AiEntryKind,
-    command: &DocumentCommand,
+    command: &McpOrAgentCommand,
     settings: &Settings,
 ) -> CommandResult {
     match command {
-        DocumentCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
-        DocumentCommand::Get { name, release, place } => {
+        McpOrAgentCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
+        McpOrAgentCommand::Get { name, release, place } => {
             let mut context = place.read_only_context(settings).await?;
             let mut params = vec![
                 ("namespaceId", place.namespace.as_str()),
                 (kind.name_parameter(), name),
             ];
             params.extend(release.as_deref().map(|version| ("version", version)));
-            let path = format!("/v3/admin/ai{}", kind.path());
+            let path = format!("/v3/admin/ai{}", kind.api_path());
             let found = context
                 .client
                 .request_extension(Method::GET, &path, &params)
                 .await?;
             Ok(Output::json(&found))
         }
-        DocumentCommand::Put {
+        McpOrAgentCommand::Put {
             file,
             latest,
             way,
             place,
-        } => documents::put(kind, file, *latest, way, place, settings).await,
-        DocumentCommand::Rm {
+        } => mcp_and_agents::put(kind, file, *latest, way, place, settings).await,
+        McpOrAgentCommand::Rm {
             name,
             release,
             existence,
@@ -306,7 +306,7 @@ pub(super) async fn run_document_command(
                 keep: None,
                 existence: *existence,
             };
-            remove(kind, name, &deleted, way, place, settings).await
+            remove_entry(kind, name, &deleted, way, place, settings).await
         }
     }
 }
@@ -314,13 +314,13 @@ pub(super) async fn run_document_command(
 pub(super) async fn run_prompt_command(command: &PromptCommand, settings: &Settings) -> CommandResult {
     let kind = AiEntryKind::Prompt;
     match command {
-        PromptCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
+        PromptCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
         PromptCommand::Rm {
             name,
             deleted,
             way,
             place,
-        } => remove(kind, name, deleted, way, place, settings).await,
+        } => remove_entry(kind, name, deleted, way, place, settings).await,
         PromptCommand::Get {
             name,
             release,
@@ -361,8 +361,8 @@ async fn put_prompt(
 ) -> CommandResult {
     let template = read_text(file)?.text;
     if template.trim().is_empty() {
-        let why = format!("{} is empty; a prompt must have content", file.display());
-        return Err(Failure::NotDone(why));
+        let reason = format!("{} is empty; a prompt must have content", file.display());
+        return Err(Failure::Failed(reason));
     }
     let mut context = place.write_context(settings).await?;
     let variables = match template_variables(&mut context, name, &template, place).await {
@@ -383,15 +383,21 @@ async fn put_prompt(
         Some(_) => latest_version(&mut context, AiEntryKind::Prompt, name, place).await?,
         None => None,
     };
-    let mut made = publish(&mut context, name, params, None, way, place).await?;
-    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&made.version);
-    made.said
-        .extend(before.filter(is_greater).map(|before| not_latest_suffix(&before)));
-    Ok(release::output(&context, made.said, &made.released))
+    let mut created = publish_version(&mut context, name, params, None, way, place).await?;
+    let is_greater = |before: &String| Version::parse_short(before) > Version::parse_short(&created.version);
+    created
+        .message
+        .extend(before.filter(is_greater).map(|before| not_latest_version_hint(&before)));
+    Ok(release::release_output(
+        &context,
+        created.message,
+        &created.released,
+    ))
 }
 
-/// Returns the variables for a new template as JSON, taken from the latest version. If the newest version is offline
-/// and has the same template, its variables are used instead, so that it is not published again.
+/// Returns the variables of the latest version as JSON, for use with a new template. If the newest version is
+/// offline and has the same template, returns its variables instead, so that the template is not published
+/// twice.
 async fn template_variables(
     context: &mut Context,
     name: &str,
@@ -427,7 +433,7 @@ async fn template_variables(
 }
 
 /// Publishes a version of a prompt, or of a skill if a file is given.
-async fn publish(
+async fn publish_version(
     context: &mut Context,
     name: &str,
     params: Vec<(&str, &str)>,
@@ -436,11 +442,11 @@ async fn publish(
     place: &NamespaceTarget,
 ) -> Result<VersionPublishResult, Failure> {
     let (route, noun) = (
-        way.route.route(),
+        way.route.release_mode(),
         file.map_or(AiEntryKind::Prompt, |_| AiEntryKind::Skill)
             .display_name(),
     );
-    confirm(context, "publish", &format!("a version of {noun} {name}"), &route)?;
+    confirm_if_protected(context, "publish", &format!("a version of {noun} {name}"), &route)?;
     let new = NewVersion {
         namespace: &place.namespace,
         name,
@@ -454,13 +460,13 @@ async fn publish(
 pub(super) async fn run_skill_command(command: &SkillCommand, settings: &Settings) -> CommandResult {
     let kind = AiEntryKind::Skill;
     match command {
-        SkillCommand::Ls { pattern, place } => list(kind, pattern, place, settings).await,
+        SkillCommand::Ls { pattern, place } => list_entries(kind, pattern, place, settings).await,
         SkillCommand::Rm {
             name,
             deleted,
             way,
             place,
-        } => remove(kind, name, deleted, way, place, settings).await,
+        } => remove_entry(kind, name, deleted, way, place, settings).await,
         SkillCommand::Get {
             name,
             dir,

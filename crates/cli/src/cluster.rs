@@ -1,11 +1,12 @@
-//! `rnacos cluster …`: shows and changes the membership of a running cluster. The command connects to the peer port of
-//! any member and authenticates with the cluster token. Without a token, this only works on the same machine.
+//! `rnacos cluster …`: shows and changes the membership of a running cluster. The command connects to the
+//! peer port of any member and authenticates with the cluster token. Without a token, it only works on the
+//! same machine.
 
 mod advice;
+mod membership;
 mod report;
 mod rpc;
 mod status_error;
-mod steps;
 
 use serde::Serialize;
 
@@ -19,7 +20,7 @@ use engine::settings::Cluster;
 /// Result of a successful command.
 #[derive(Debug)]
 pub enum ClusterOutcome {
-    /// Result of `status`.
+    /// The cluster status, for `rnacos cluster status`.
     View(Box<ClusterView>),
     /// The change was applied. Contains a message for the user.
     Done(String),
@@ -30,7 +31,7 @@ pub enum ClusterOutcome {
 pub enum Failure {
     /// Nothing was changed.
     #[error("{0}")]
-    NotDone(String),
+    Failed(String),
     /// It is unknown whether the change was applied. Retrying the command is safe.
     #[error("{0}")]
     Unknown(String),
@@ -38,13 +39,13 @@ pub enum Failure {
 
 /// Runs `rnacos cluster …`.
 pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> CommandResult {
-    let answer = execute(command, settings).await;
-    let exit = outcome_exit_code(&answer);
-    let text = match answer {
-        answer if command.json => to_json(&answer) + "\n",
+    let response = execute(command, settings).await;
+    let exit = outcome_exit_code(&response);
+    let text = match response {
+        response if command.json => to_json(&response) + "\n",
         Ok(ClusterOutcome::View(view)) => view.to_string(),
         Ok(ClusterOutcome::Done(sentence)) => sentence + "\n",
-        Err(Failure::NotDone(sentence)) => return Err(crate::Failure::NotDone(sentence)),
+        Err(Failure::Failed(sentence)) => return Err(crate::Failure::Failed(sentence)),
         Err(Failure::Unknown(sentence)) => return Err(crate::Failure::Unknown(sentence)),
     };
     Ok(Output {
@@ -56,18 +57,20 @@ pub(crate) async fn run(command: &ClusterCommand, settings: &Cluster) -> Command
 /// Executes the command and returns its result.
 ///
 /// # Errors
-/// See [`Failure`].
+/// The command failed, or its outcome is unknown.
 pub async fn execute(command: &ClusterCommand, settings: &Cluster) -> Result<ClusterOutcome, Failure> {
     let operator = create_admin_client(command, settings);
     match &command.action {
         ClusterAction::Status => Ok(ClusterOutcome::View(Box::new(
-            report::collect_view(&operator).await?,
+            report::fetch_cluster_view(&operator).await?,
         ))),
-        ClusterAction::Add { id, address } => steps::add(&operator, *id, address)
+        ClusterAction::Add { id, address } => membership::add(&operator, *id, address)
             .await
             .map(ClusterOutcome::Done),
-        ClusterAction::Remove { id } => steps::remove(&operator, *id).await.map(ClusterOutcome::Done),
-        ClusterAction::Transfer { id } => steps::transfer(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Remove { id } => membership::remove(&operator, *id).await.map(ClusterOutcome::Done),
+        ClusterAction::Transfer { id } => membership::transfer(&operator, *id)
+            .await
+            .map(ClusterOutcome::Done),
     }
 }
 
@@ -80,31 +83,31 @@ fn create_admin_client(command: &ClusterCommand, settings: &Cluster) -> ClusterA
             .cloned()
             .collect(),
     };
-    ClusterAdminClient::new(ClusterToken::for_command(settings), servers)
+    ClusterAdminClient::new(ClusterToken::for_cli_command(settings), servers)
 }
 
 /// Returns the exit code for a result.
-pub fn outcome_exit_code(answer: &Result<ClusterOutcome, Failure>) -> Exit {
-    match answer {
+pub fn outcome_exit_code(response: &Result<ClusterOutcome, Failure>) -> Exit {
+    match response {
         Ok(ClusterOutcome::View(view)) if !view.is_healthy() => Exit::NeedsAttention,
-        Ok(_) => Exit::Done,
-        Err(Failure::NotDone(_)) => Exit::NotDone,
+        Ok(_) => Exit::Success,
+        Err(Failure::Failed(_)) => Exit::Failed,
         Err(Failure::Unknown(_)) => Exit::Unknown,
     }
 }
 
 /// The result as JSON: `{"outcome": "done" | "not-done" | "unknown", "message": …}`, or the whole [`ClusterView`].
-fn to_json(answer: &Result<ClusterOutcome, Failure>) -> String {
+fn to_json(response: &Result<ClusterOutcome, Failure>) -> String {
     #[derive(Serialize)]
     struct OutcomeJson<'a> {
         outcome: &'a str,
         message: &'a str,
     }
     let outcome = |outcome, message| serde_json::to_string(&OutcomeJson { outcome, message });
-    match answer {
+    match response {
         Ok(ClusterOutcome::View(view)) => serde_json::to_string(view),
         Ok(ClusterOutcome::Done(sentence)) => outcome("done", sentence),
-        Err(Failure::NotDone(sentence)) => outcome("not-done", sentence),
+        Err(Failure::Failed(sentence)) => outcome("not-done", sentence),
         Err(Failure::Unknown(sentence)) => outcome("unknown", sentence),
     }
     // Cannot fail, since all keys are strings.

@@ -3,16 +3,16 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
-use crate::arguments::server::Server;
-use crate::confirm::{Confirmer, confirm};
+use crate::arguments::server::ConnectionArgs;
+use crate::confirm::{ConfirmationSource, confirm};
 use crate::output::warn;
-use crate::selection::connect_address;
+use crate::server_selection::connect_address;
 use crate::{Failure, profile, users};
 use client::{Client, Credentials, ReadConsistency, TlsFiles, Transport};
 use domain::model::address;
 use engine::settings::{self, Settings};
 
-/// A client for a server, and the format of the output.
+/// Context of a command: the API client and the output format.
 pub(crate) struct Context {
     pub(crate) client: Client,
     pub(crate) json: bool,
@@ -20,24 +20,24 @@ pub(crate) struct Context {
     pub(crate) is_protected: bool,
     /// Whether to show the user how to revert a release.
     pub(crate) offers_undo: bool,
-    /// Whether namespace IDs are used without a check.
+    /// Whether namespace IDs are used without checking that they exist.
     pub(crate) forces_namespace: bool,
 }
 
 impl Context {
     /// Creates the context for a command that may write. Its reads are never stale, so it cannot wrongly conclude that
     /// there is nothing to do.
-    pub(crate) fn open(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+    pub(crate) fn open(server: &ConnectionArgs, settings: &Settings) -> Result<Context, Failure> {
         Context::with_read_consistency(server, settings, ReadConsistency::Linearizable)
     }
 
     /// Creates the context for a read-only command. It also works without a leader, with a warning.
-    pub(crate) fn read_only(server: &Server, settings: &Settings) -> Result<Context, Failure> {
+    pub(crate) fn read_only(server: &ConnectionArgs, settings: &Settings) -> Result<Context, Failure> {
         Context::with_read_consistency(server, settings, ReadConsistency::PreferLinearizable)
     }
 
     fn with_read_consistency(
-        server: &Server,
+        server: &ConnectionArgs,
         settings: &Settings,
         reads: ReadConsistency,
     ) -> Result<Context, Failure> {
@@ -48,7 +48,7 @@ impl Context {
             .as_deref()
             .map(|name| profile::read_checked(name, has_url_flag))
             .transpose()
-            .map_err(Failure::NotDone)?
+            .map_err(Failure::Failed)?
             .unwrap_or_default();
         let login = resolve_credentials(server, &known)?;
         let url = flag_or_profile(&server.url, known.get("RNACOS_URL"));
@@ -61,7 +61,7 @@ impl Context {
         let grpc_port = url.is_none().then_some(settings.network.grpc_port);
         let login = match login {
             Credentials::None if url.is_none() => {
-                Credentials::Machine(settings.storage.dir.clone(), users::local_admin_token)
+                Credentials::LocalCli(settings.storage.dir.clone(), users::local_admin_token)
             }
             login => login,
         };
@@ -78,7 +78,7 @@ impl Context {
             given.or_else(|| known.get(name).map(Into::into))
         };
         let files = TlsFiles {
-            authorities: file(&server.ca_file, "RNACOS_CA_FILE"),
+            ca_file: file(&server.ca_file, "RNACOS_CA_FILE"),
             certificate: file(&server.cert_file, "RNACOS_CERT_FILE"),
             key: file(&server.key_file, "RNACOS_KEY_FILE"),
         };
@@ -94,10 +94,10 @@ impl Context {
         })
     }
 
-    /// Checks the namespaces of a command; see [`crate::hints::check_namespace`].
+    /// Checks that the namespaces of a command exist; see [`crate::typo_hints::check_namespace`].
     pub(crate) async fn check_namespaces(mut self, ids: &[&str]) -> Result<Context, Failure> {
         for id in ids.iter().filter(|_| !self.forces_namespace) {
-            crate::hints::check_namespace(&mut self.client, id).await?;
+            crate::typo_hints::check_namespace(&mut self.client, id).await?;
         }
         Ok(self)
     }
@@ -107,7 +107,7 @@ impl Context {
         if !self.is_protected {
             return Ok(());
         }
-        confirm(shown, Confirmer::Terminal)
+        confirm(shown, ConfirmationSource::Terminal)
     }
 
     /// Shows changes and asks for confirmation, unless `yes` is set and the server is not marked as protected.
@@ -115,18 +115,21 @@ impl Context {
         if yes && !self.is_protected {
             return Ok(());
         }
-        confirm(shown, Confirmer::Terminal)
+        confirm(shown, ConfirmationSource::Terminal)
     }
 }
 
-/// The value of a flag or variable, or else that of the profile.
+/// Returns the value of a flag or environment variable, falling back to the profile.
 fn flag_or_profile(given: &Option<String>, in_profile: Option<&String>) -> Option<String> {
     // In a container environment, the value may be wrapped in quotes.
     let plain = |given: &String| settings::strip_quotes(given).unwrap_or_else(|| given.clone());
     given.as_ref().map(plain).or_else(|| in_profile.cloned())
 }
 
-fn resolve_credentials(server: &Server, profile: &BTreeMap<String, String>) -> Result<Credentials, Failure> {
+fn resolve_credentials(
+    server: &ConnectionArgs,
+    profile: &BTreeMap<String, String>,
+) -> Result<Credentials, Failure> {
     // An explicit user name takes precedence over the token of a profile.
     let token_of_profile = profile.get("RNACOS_TOKEN").filter(|_| server.user.is_none());
     match (
@@ -143,7 +146,7 @@ fn resolve_credentials(server: &Server, profile: &BTreeMap<String, String>) -> R
                 std::iter::once(password).chain(quoted).collect(),
             ))
         }
-        (None, Some(user), None) => Err(Failure::NotDone(format!(
+        (None, Some(user), None) => Err(Failure::Failed(format!(
             "no password for user {user}; set RNACOS_PASSWORD"
         ))),
         (None, None, _) => Ok(Credentials::None),

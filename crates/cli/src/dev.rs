@@ -13,8 +13,8 @@ use tokio::sync::oneshot;
 
 use crate::arguments::HealthCommand;
 use crate::arguments::dev::DevCommand;
-use crate::arguments::server::Server;
-use crate::selection::ServerSelection;
+use crate::arguments::server::ConnectionArgs;
+use crate::server_selection::ServerSelection;
 use crate::{Context, Failure, config, health};
 use engine::clock;
 use engine::error::with_causes;
@@ -40,7 +40,7 @@ const PERSISTENT_SETTINGS: [&str; 5] = [
     "RNACOS_RAFT_MEMBERS",
 ];
 
-/// HTTP ports for `--free-ports`. They and their gRPC ports are below the ephemeral port range.
+/// HTTP ports for `--free-ports`. Both the HTTP and the gRPC ports are below the ephemeral port range.
 const FREE_PORT_RANGE: std::ops::Range<u16> = 11_000..19_000;
 
 /// Number of random ports that are tried.
@@ -93,23 +93,21 @@ pub(crate) fn with_dev_defaults(command: &DevCommand, mut flags: Flags) -> Resul
 pub struct DevServer {
     command: DevCommand,
     flags: Flags,
-    /// The data directory. It is newly created with a random name, and nothing else is ever deleted.
-    folder: TempDir,
+    /// The temporary data directory, created with a random name. It is the only directory that `rnacos dev`
+    /// deletes.
+    dir: TempDir,
 }
 
 impl DevServer {
     pub(crate) fn new(command: DevCommand, flags: Flags) -> Result<DevServer, String> {
-        let folder = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
-        let folder = folder.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
-        Ok(DevServer {
-            command,
-            flags,
-            folder,
-        })
+        let dir = tempfile::Builder::new().prefix("rnacos-dev-").tempdir();
+        let dir = dir.map_err(|error| format!("failed to create a temporary directory: {error}"))?;
+        Ok(DevServer { command, flags, dir })
     }
 
-    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports until the
-    /// server has bound both. Checking them before the start would race with other processes.
+    /// Starts the server with `start`, and returns it with its settings. With `--free-ports`, tries ports
+    /// until the server has bound both HTTP and gRPC. Checking the ports before the start would race with
+    /// other processes.
     ///
     /// # Errors
     /// Returns the reason why the server failed to start.
@@ -125,15 +123,15 @@ impl DevServer {
                 Ok(server) => return Ok((server, settings)),
                 Err(error) => error,
             };
-            let why = with_causes(error.as_ref());
+            let reason = with_causes(error.as_ref());
             match (is_port_unavailable(error.as_ref()), self.command.free_ports) {
                 (true, true) if attempts < PORT_ATTEMPTS_MAX => {}
                 (true, false) => {
                     return Err(format!(
-                        "{why}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
+                        "{reason}. `rnacos dev` ignores environment variables; use --http-port or --free-ports"
                     ));
                 }
-                _ => return Err(why),
+                _ => return Err(reason),
             }
         }
     }
@@ -149,7 +147,7 @@ impl DevServer {
             given.push(("RNACOS_HTTP_PORT", &port));
         }
         let mut settings = Settings::with(&given).map_err(|errors| errors.to_string())?;
-        settings.storage.dir = self.folder.path().join("data");
+        settings.storage.dir = self.dir.path().join("data");
         Ok(settings)
     }
 
@@ -180,12 +178,12 @@ impl DevServer {
         let ready = HealthCommand {
             ready: false,
             wait: READY_TIMEOUT_S,
-            server: Server::default(),
+            server: ConnectionArgs::default(),
         };
         health::run(&ready, settings, &ServerSelection::default()).await?;
         for load in &self.command.load {
             let context = Context::open(&ready.server, settings)?;
-            config::load(context, &load.folder, &load.namespace).await?;
+            config::load(context, &load.dir, &load.namespace).await?;
         }
         Ok(())
     }
@@ -210,7 +208,7 @@ impl DevServer {
     /// # Errors
     /// The directory could not be deleted.
     pub fn delete_data_dir(self) -> Result<(), String> {
-        let (dir, until) = (self.folder.keep(), clock::now() + DELETE_TIMEOUT);
+        let (dir, until) = (self.dir.keep(), clock::now() + DELETE_TIMEOUT);
         loop {
             match std::fs::remove_dir_all(&dir) {
                 Ok(()) => return Ok(()),

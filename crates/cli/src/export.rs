@@ -1,12 +1,12 @@
 //! `rnacos export …`: exports the data of an rnacos server to a file or to another registry.
 
 mod accounts;
-mod contents;
+mod backup_items;
 mod instances;
 mod remote_only;
-mod resources;
+mod prompts_and_skills;
 mod target;
-mod transfer;
+mod r_nacos_file;
 
 use std::fs::File;
 use std::io::Write as _;
@@ -15,13 +15,13 @@ use std::path::Path;
 use tokio::sync::mpsc::{self, Receiver};
 
 use self::remote_only::{LocalItems, RemoteOnlyScan};
-use self::target::Target;
-use crate::arguments::import::{ExportCommand, MigrationOptions, Policy, Remote};
+use self::target::TargetRegistry;
+use crate::arguments::import::{ConflictPolicyArg, ExportCommand, MigrationOptions, RemoteRegistryArgs};
 use crate::import::report::output;
 use crate::import::sources::{remote_credentials, remote_route};
 use crate::import::{config_md5s, finish_report, ignore_closed_channel};
 use crate::progress::{Progress, Unit};
-use crate::sync_base::ExportBase;
+use crate::last_synced::LastSyncedState;
 use crate::{CommandResult, Context, Failure, Output};
 use client::{Client, ClientError, StreamedResponse, Transport, is_cipher_data_id};
 use domain::kinds::{CopyOperation, CopyPolicy, StorageLocation, StoredKind};
@@ -29,9 +29,9 @@ use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, SkippedItem, SourceEvent};
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::report::{Outcome, Report};
-use migration::skipped;
+use migration::skipped_data;
 
 /// Number of items that are read ahead.
 const READ_AHEAD_ITEMS: usize = 64;
@@ -50,7 +50,7 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             let params = [("namespaceId", namespace.as_str()), ("exportV2", "true")];
             let streamed = context
                 .client
-                .stream("/v3/admin/cs/config/export", &params)
+                .request_streamed("/v3/admin/cs/config/export", &params)
                 .await?;
             save_download(streamed, &file).await?;
             let mut sentence = format!(
@@ -70,13 +70,13 @@ pub(super) async fn run(command: ExportCommand, settings: &Settings) -> CommandR
             Ok(Output::success(server.json, sentence))
         }
         ExportCommand::Nacos { remote, prune, how } => {
-            export_to_registry(&remote, &how, Kind::Nacos, prune, settings).await
+            export_to_registry(&remote, &how, SourceProduct::Nacos, prune, settings).await
         }
         ExportCommand::RNacos { remote, how } if !is_address(&remote.at) => {
-            transfer::export_to_file(Path::new(&remote.at), &how, settings).await
+            r_nacos_file::export_to_file(Path::new(&remote.at), &how, settings).await
         }
         ExportCommand::RNacos { remote, how } => {
-            export_to_registry(&remote, &how, Kind::RNacos, false, settings).await
+            export_to_registry(&remote, &how, SourceProduct::RNacos, false, settings).await
         }
     }
 }
@@ -99,7 +99,7 @@ async fn save_download(mut streamed: StreamedResponse, file: &Path) -> Result<()
     let beside = beside.and_then(Result::ok);
     let path = beside.as_ref().map_or(file, |beside| beside.path());
     let mut out = File::create(path).map_err(Failure::file(file))?;
-    while let Some(part) = streamed.next().await? {
+    while let Some(part) = streamed.next_chunk().await? {
         out.write_all(&part).map_err(Failure::file(file))?;
     }
     // fsync(2) fails on pipes and devices.
@@ -125,32 +125,33 @@ async fn items_excluded_from_zip(client: &mut Client, namespace: &str) -> Result
     let lost: Vec<_> = lost
         .map(|kind| (kind, "a zip file can contain only configs"))
         .collect();
-    Ok(skipped::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
+    Ok(skipped_data::skipped_namespace_data(client, namespace, CopyOperation::Export, &lost).await?)
 }
 
 async fn export_to_registry(
-    remote: &Remote,
+    remote: &RemoteRegistryArgs,
     how: &MigrationOptions,
-    kind: Kind,
+    kind: SourceProduct,
     prunes: bool,
     settings: &Settings,
 ) -> CommandResult {
-    // With `--prune`, reading from a stale node would delete the configs that this node is missing from the target.
+    // With `--prune`, a stale read would delete configs from the target only because the node has not
+    // received them yet.
     let open = if prunes { Context::open } else { Context::read_only };
     let mut context = open(&how.server, settings)?;
     let mut client = Client::new(
         Transport::with_route(remote_route(remote)?, remote_credentials(remote)?)?
             .with_read_consistency(client::ReadConsistency::Linearizable),
     );
-    let base = ExportBase::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
-    if !base.exists() && !how.ignore_base && how.policy == Policy::Overwrite {
+    let base = LastSyncedState::open(&mut context.client, &mut client, &remote.at, how.ignore_base).await?;
+    if !base.exists() && !how.ignore_base && how.policy == ConflictPolicyArg::Overwrite {
         print_error(
-            "warning: no earlier import or sync with the remote registry is recorded (no sync base), so all remote \
-             items that differ are overwritten, even if they are newer",
+            "warning: no earlier import or sync with the remote registry is recorded, so all remote items that \
+             differ are overwritten, even if they are newer",
         );
     }
-    let mut target = Target::open(client, context.client.clone(), kind, base).await?;
-    if how.policy == Policy::Abort {
+    let mut target = TargetRegistry::open(client, context.client.clone(), kind, base).await?;
+    if how.policy == ConflictPolicyArg::Abort {
         let planned = copy_items(&mut context.client, &mut target, how, prunes, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
@@ -166,7 +167,7 @@ async fn export_to_registry(
     Ok(output(&report, context.json, how.dry_run).with_failure_exit_code(is_incomplete))
 }
 
-/// Compares the configs of a report with those of the other registry.
+/// Compares the configs listed in the export report with the configs in the target registry.
 async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(), Failure> {
     let mut there = config_md5s(client, report).await?;
     // Depending on its version, Nacos lists an encrypted config with the MD5 of either its plaintext or its ciphertext.
@@ -175,20 +176,20 @@ async fn compare_configs(client: &mut Client, report: &mut Report) -> Result<(),
         .iter()
         .filter(|(name, _)| is_cipher_data_id(&name.name))
     {
-        match client.config(name.key()).await {
+        match client.get_config(name.key()).await {
             Ok(Some(config)) if config.has_md5(md5) => drop(there.insert(name.clone(), md5.clone())),
             Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
             _ => drop(there.remove(name)),
         }
     }
-    report.compare(|name| there.get(name));
+    report.compare_with_target(|name| there.get(name));
     Ok(())
 }
 
-/// Reads all items from the rnacos server and writes them to the other registry.
+/// Reads all items from the rnacos server and writes them to the target registry.
 async fn copy_items(
-    own: &mut Client,
-    target: &mut Target,
+    source_client: &mut Client,
+    target: &mut TargetRegistry,
     how: &MigrationOptions,
     prunes: bool,
     dry_run: bool,
@@ -196,7 +197,7 @@ async fn copy_items(
     let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
     let wanted = ImportFilter::new([], how.without_users);
     let reading = async {
-        let read = live_server::read(own, Kind::Nacos, &wanted, &sender).await;
+        let read = live_server::read_live_server(source_client, SourceProduct::Nacos, &wanted, &sender).await;
         drop(sender);
         ignore_closed_channel(read)
     };
@@ -206,16 +207,16 @@ async fn copy_items(
     let mut report = finish_report(read, taken?)?;
     for (label, done) in report.items() {
         if let Some((about, md5)) = ours
-            .base_entry(label)
+            .sync_key_and_md5(label)
             .filter(|_| !matches!(done.outcome, Outcome::Kept | Outcome::Refused))
         {
             target.base.update(about.clone(), Some(*md5));
         }
     }
-    if report.broken_off.is_none() {
+    if report.abort_reason.is_none() {
         let search = RemoteOnlyScan {
-            own,
-            other: &mut target.client,
+            source_client,
+            target_client: &mut target.client,
             base: &mut target.base,
             kind: target.kind,
             prunes,
@@ -228,7 +229,7 @@ async fn copy_items(
 
 async fn write_items(
     mut found: Receiver<SourceEvent>,
-    target: &mut Target,
+    target: &mut TargetRegistry,
     ours: &mut LocalItems,
     how: &MigrationOptions,
     dry_run: bool,
@@ -237,14 +238,14 @@ async fn write_items(
     let mut report = Report::default();
     while let Some(found) = found.recv().await {
         match found {
-            SourceEvent::Left(left) => report.add_skipped(left),
+            SourceEvent::Skipped(left) => report.add_skipped(left),
             SourceEvent::Configs(_) | SourceEvent::Notice(..) => continue,
             SourceEvent::Item(item) => {
                 ours.add(&item);
-                if let Some(why) = target.unsupported_reason(&item) {
+                if let Some(reason) = target.unsupported_reason(&item) {
                     report.add_skipped(SkippedItem {
                         what: item.label(),
-                        why: why.to_owned(),
+                        why: reason.to_owned(),
                         is_failure: false,
                     });
                     continue;
@@ -254,7 +255,7 @@ async fn write_items(
                     report.md5s.insert(it.name.clone(), md5);
                 }
                 let outcome = target
-                    .put(&item, how.policy == Policy::Overwrite, dry_run)
+                    .export_item(&item, how.policy == ConflictPolicyArg::Overwrite, dry_run)
                     .await?;
                 if let Some(outcome) = outcome {
                     report.add(item.label(), outcome);

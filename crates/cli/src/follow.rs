@@ -5,10 +5,10 @@ mod preview;
 use http::Method;
 use serde_json::{Value, json};
 
-use crate::arguments::follow::{FollowCommand, Remote};
+use crate::arguments::follow::{FollowCommand, RemoteRegistryArgs};
 use crate::output::{sanitize_line, warn};
 use crate::{CommandResult, Context, Failure, Output};
-use domain::follow::address_to_store;
+use domain::follow::normalize_registry_address;
 use engine::settings::Settings;
 use engine::terminal::{print, print_error};
 
@@ -69,7 +69,7 @@ pub(super) async fn run(command: &FollowCommand, settings: &Settings) -> Command
         }
         FollowCommand::Finish { force, server } => {
             let mut context = Context::open(server, settings)?;
-            context.confirm_write("finish sync and remove the synced instances")?;
+            context.confirm_write("finish the registry sync and remove the mirrored instances")?;
             finish_sync(&mut context, *force).await
         }
     }
@@ -92,8 +92,12 @@ async fn show_status(context: &mut Context, dismiss: bool) -> CommandResult {
     Ok(Output::text(status_text(&status)).with_failure_exit_code(is_nothing))
 }
 
-async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)]) -> CommandResult {
-    let registry = address_to_store(&remote.registry).map_err(|error| Failure::NotDone(error.to_string()))?;
+async fn start_sync(
+    context: &mut Context,
+    remote: &RemoteRegistryArgs,
+    more: &[(&str, &str)],
+) -> CommandResult {
+    let registry = normalize_registry_address(&remote.registry).map_err(|error| Failure::Failed(error.to_string()))?;
     if remote.registry.contains('@') && remote.remote_user.is_empty() {
         print_error("credentials in the URL are ignored; use --remote-user and RNACOS_REMOTE_PASSWORD");
     }
@@ -135,7 +139,7 @@ async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)
     // The plan is printed before the first write, so that the user has it even if the command fails.
     match context.json {
         true => print_error(listed.trim_end()),
-        false => drop(print(&listed).map_err(|error| Failure::NotDone(error.to_string()))?),
+        false => drop(print(&listed).map_err(|error| Failure::Failed(error.to_string()))?),
     }
     context.confirm_write(&format!("start sync with {registry}"))?;
     context
@@ -149,7 +153,7 @@ async fn start_sync(context: &mut Context, remote: &Remote, more: &[(&str, &str)
     })
 }
 
-/// Ends the sync, or lists the clients that still use the other registry.
+/// Ends the sync, or lists the clients that still use the remote registry.
 async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     let force = if force { "true" } else { "false" };
     let done = context
@@ -161,7 +165,7 @@ async fn finish_sync(context: &mut Context, force: bool) -> CommandResult {
     if remaining.is_empty() {
         return Ok(Output::success(
             context.json,
-            "finishing sync: the synced instances are being removed",
+            "finishing sync: the instances mirrored between the registries are being removed",
         ));
     }
     print_error("sync is still active; migrate or fix the listed items, or use --force to finish anyway");
@@ -216,9 +220,9 @@ fn status_text(status: &Value) -> String {
         let namespaces = namespaces.into_iter().flatten().filter_map(Value::as_str);
         let namespaces: Vec<_> = namespaces.map(sanitize_line).collect();
         lines.push(("read-only replicated namespaces", namespaces.join(", ")));
-        lines.push(("instances copied from remote", number("/copiesHere").to_string()));
-        lines.extend(problems(status));
-        lines.extend(problem_items(status));
+        lines.push(("instances mirrored from the remote registry", number("/copiesHere").to_string()));
+        lines.extend(sync_problems(status));
+        lines.extend(item_problem_lines(status));
         return render_lines(&lines);
     }
     lines.extend([
@@ -239,8 +243,8 @@ fn status_text(status: &Value) -> String {
             ),
         ),
     ]);
-    lines.extend(problems(status));
-    lines.extend(problem_items(status));
+    lines.extend(sync_problems(status));
+    lines.extend(item_problem_lines(status));
     render_lines(&lines)
 }
 
@@ -250,7 +254,7 @@ fn render_lines(lines: &[(&str, String)]) -> String {
 }
 
 /// Returns the problems in the status that need attention.
-fn problems(status: &Value) -> Vec<(&'static str, String)> {
+fn sync_problems(status: &Value) -> Vec<(&'static str, String)> {
     let number = |path: &str| status.pointer(path).and_then(Value::as_u64).unwrap_or_default();
     let mut lines = Vec::new();
     let waiting = number("/configRemovals/waiting") + number("/instanceRemovals/waiting");
@@ -279,10 +283,10 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
         ));
     }
     if status.get("isRestored").and_then(Value::as_bool) == Some(true) {
-        let why = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
+        let reason = "the remote site is now a different cluster, probably restored from a backup. This site may have the \
              only copy of newer data; save it with `rnacos export`. `rnacos follow resume` then overwrites it with \
              the remote data";
-        lines.push(("paused because", why.to_owned()));
+        lines.push(("paused because", reason.to_owned()));
     }
     let other = field_to_string(status, "displacedBy");
     if !other.is_empty() {
@@ -299,7 +303,7 @@ fn problems(status: &Value) -> Vec<(&'static str, String)> {
 }
 
 /// Returns the individual services, configs and other items that need attention.
-fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
+fn item_problem_lines(status: &Value) -> Vec<(&'static str, String)> {
     let mut lines = Vec::new();
     let list = |name: &str| {
         status
@@ -331,10 +335,9 @@ fn problem_items(status: &Value) -> Vec<(&'static str, String)> {
             sanitize_line(left.as_str().unwrap_or_default()),
         ));
     }
-    // Without a sync base (the state at the last sync), it is only known that the two registries differed when the sync
-    // started.
+    // Without a last-synced state, it is only known that the two registries differed when the sync started.
     let conflict = match status["hasBase"] == false {
-        true => "conflict (initially different, or changed on both sides)",
+        true => "conflict (different before the sync started, or changed on both sides)",
         false => "conflict (changed on both sides)",
     };
     for instance in list("instanceConflicts") {

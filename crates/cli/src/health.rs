@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use crate::arguments::HealthCommand;
-use crate::selection::ServerSelection;
+use crate::server_selection::ServerSelection;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::clock;
 use engine::settings::Settings;
 
-/// Polling interval.
+/// Interval between two health checks.
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
 
 /// Polls the server until it is healthy or the timeout expires.
@@ -24,7 +24,7 @@ pub(super) async fn run(
         let health = match selection.select_server(&mut settings) {
             Ok(()) => {
                 let mut context = Context::read_only(&command.server, &settings)?;
-                context.client.health(command.ready).await.map_err(Failure::from)
+                context.client.check_health(command.ready).await.map_err(Failure::from)
             }
             stopped => stopped,
         };

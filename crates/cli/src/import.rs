@@ -13,18 +13,18 @@ use tokio::sync::mpsc::{self, Receiver};
 
 use self::report::output;
 use self::sources::ImportOrigin;
-use crate::arguments::import::{ImportCommand, MigrationOptions, Policy};
+use crate::arguments::import::{ConflictPolicyArg, ImportCommand, MigrationOptions};
 use crate::progress::{Progress, Unit};
 use crate::{CommandResult, Context, Failure};
 use client::{Client, ClientError};
 use engine::settings::Settings;
 use engine::terminal::print_error;
 use migration::batcher::{Batch, ImportBatcher, ImportFilter};
-use migration::item::{Item, Name, SourceEvent, default_as_public};
+use migration::item::{Item, Name, SourceEvent, namespace_or_public};
 use migration::notice::Topic;
 use migration::report::{ItemImportResult, Outcome, Report};
 use migration::source::SourceError;
-use migration::sync_base;
+use migration::last_synced;
 
 /// The server's import route.
 const IMPORT_API_PATH: &str = "/v3/console/rnacos/import";
@@ -34,13 +34,13 @@ const READ_AHEAD_ITEMS: usize = 64;
 const REQUEST_ATTEMPTS_MAX: u32 = 5;
 
 pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandResult {
-    let (origin, how, wanted) = source_and_options(command)?;
+    let (origin, how, filter) = source_and_options(command)?;
     let mut context = Context::open(&how.server, settings)?;
     if let ImportOrigin::Zip { namespace, .. } = &origin {
         context = context.check_namespaces(&[namespace]).await?;
     }
     if !context.forces_namespace {
-        origin.check_namespaces(&wanted).await?;
+        origin.check_namespaces(&filter).await?;
     }
     if !how.dry_run {
         context.confirm_write(&format!("import {origin}"))?;
@@ -48,8 +48,8 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
     let mut import = Import {
         client: context.client,
         message: format!("from {origin}"),
-        // A zip file is often an export for another environment, so its configs are not recorded as the sync base (the
-        // last synced state) of a registry.
+        // A zip file is often an export for another environment, so its configs are not recorded as the last-synced
+        // state of a registry.
         source: if matches!(origin, ImportOrigin::Zip { .. }) {
             String::new()
         } else {
@@ -57,25 +57,25 @@ pub(super) async fn run(command: ImportCommand, settings: &Settings) -> CommandR
         },
         ignores_base: how.ignore_base,
         stores_base: true,
-        wanted,
-        met: Vec::new(),
+        filter,
+        satisfied_topics: Vec::new(),
     };
-    if how.policy == Policy::Abort {
-        let planned = import.run_pass(&origin, &how, true).await?;
+    if how.policy == ConflictPolicyArg::Abort {
+        let planned = import.import_all(&origin, &how, true).await?;
         if how.dry_run || planned.has_conflicts_or_rejections() || planned.is_incomplete() {
             let is_no = planned.has_conflicts_or_rejections() || planned.is_incomplete();
             return Ok(output(&planned, context.json, true).with_failure_exit_code(is_no));
         }
     }
     let mut report = match how.dry_run || import.source.is_empty() {
-        true => import.run_pass(&origin, &how, how.dry_run).await?,
-        false => import.run_pass_with_sync_base(&origin, &how).await?,
+        true => import.import_all(&origin, &how, how.dry_run).await?,
+        false => import.import_with_last_synced_state(&origin, &how).await?,
     };
-    let is_whole = matches!(origin, ImportOrigin::Running(..)) && report.broken_off.is_none();
+    let is_whole = matches!(origin, ImportOrigin::LiveServer(..)) && report.abort_reason.is_none();
     if is_whole || !how.dry_run {
         let here = config_md5s(&mut import.client, &report).await?;
         if !how.dry_run {
-            report.compare(|name| here.get(name));
+            report.compare_with_target(|name| here.get(name));
         }
         if is_whole {
             report.add_target_only_configs(here.into_keys());
@@ -123,20 +123,20 @@ fn source_and_options(
 struct Import {
     client: Client,
     message: String,
-    /// The address under which the server records the sync base (the last synced state); empty to record none.
+    /// The registry address under which the server records the last-synced state; empty to record none.
     source: String,
     ignores_base: bool,
-    /// Whether the server has recorded the sync base.
+    /// Whether the server has recorded the imported MD5s as the last-synced state.
     stores_base: bool,
-    wanted: ImportFilter,
+    filter: ImportFilter,
     /// Topics of import notices that do not apply, because the server's settings already satisfy them.
-    met: Vec<Topic>,
+    satisfied_topics: Vec<Topic>,
 }
 
 #[derive(Deserialize)]
 struct ImportBatchResponse {
     results: Vec<ItemImportResult>,
-    /// A newer server may name topics that this program does not know.
+    /// Untyped, because a newer server may return notice topics that this client does not know.
     #[serde(default)]
     met: Vec<serde_json::Value>,
     #[serde(default, rename = "storesBase")]
@@ -144,67 +144,66 @@ struct ImportBatchResponse {
 }
 
 impl Import {
-    /// Imports from a registry, and adopts any sync base that was stored under its other addresses.
-    async fn run_pass_with_sync_base(
+    /// Imports from a registry, and reuses the last-synced state recorded under another address of that registry.
+    async fn import_with_last_synced_state(
         &mut self,
         origin: &ImportOrigin,
         how: &MigrationOptions,
     ) -> Result<Report, Failure> {
-        let before = crate::sync_base::read(&mut self.client)
+        let before = crate::last_synced::read(&mut self.client)
             .await?
             .unwrap_or_default();
-        let report = self.run_pass(origin, how, false).await?;
-        let aliases: Vec<_> = sync_base::previous_source_ids(&before, &report.md5s)
+        let report = self.import_all(origin, how, false).await?;
+        let aliases: Vec<_> = last_synced::previous_source_ids(&before, &report.md5s)
             .iter()
             .map(ToString::to_string)
             .collect();
-        if report.broken_off.is_none() && !aliases.is_empty() {
+        if report.abort_reason.is_none() && !aliases.is_empty() {
             let params = [("source", self.source.as_str()), ("aliases", &aliases.join(","))];
             self.client
-                .request_extension(http::Method::PUT, sync_base::SYNC_BASE_ROUTE, &params)
+                .request_extension(http::Method::PUT, last_synced::SYNC_BASE_ROUTE, &params)
                 .await?;
         }
         if !self.stores_base {
             print_error(
-                "warning: the cluster is below feature level 5 and does not store a sync base (a record of what was \
-                 imported); repeat the import after the upgrade, or `rnacos follow` cannot detect which side has \
-                 changed",
+                "warning: the cluster is below feature level 5 and does not record what was imported; repeat the \
+                 import after the upgrade, or `rnacos follow` cannot detect which side has changed",
             );
         }
         Ok(report)
     }
 
     /// Runs one import pass over the entire source.
-    async fn run_pass(
+    async fn import_all(
         &mut self,
         origin: &ImportOrigin,
         how: &MigrationOptions,
         dry_run: bool,
     ) -> Result<Report, Failure> {
         let (sender, receiver) = mpsc::channel(READ_AHEAD_ITEMS);
-        let wanted = self.wanted.clone();
+        let wanted = self.filter.clone();
         let taking = self.import_items(receiver, how.policy, dry_run);
         let (read, taken) = tokio::join!(Box::pin(origin.read(&wanted, sender)), Box::pin(taking));
-        // If the server rejects the import, the source only sees a closed channel, so the server's error is checked
-        // first.
+        // If the server rejects the import, the task that reads the source only sees a closed channel, so the server's
+        // error is checked first.
         let advice = "import before adding an approval rule, or relax the rule first";
         finish_report(
             read,
-            taken.map_err(|failure| crate::advice::replace_propose_hint(failure, advice))?,
+            taken.map_err(|failure| crate::error_hints::replace_propose_hint(failure, advice))?,
         )
     }
 
     async fn import_items(
         &mut self,
         mut found: Receiver<SourceEvent>,
-        policy: Policy,
+        policy: ConflictPolicyArg,
         dry_run: bool,
     ) -> Result<Report, Failure> {
         let progress = Progress::new(None, Unit::Items);
-        let mut intake = ImportBatcher::new(self.wanted.clone(), Report::default());
+        let mut intake = ImportBatcher::new(self.filter.clone(), Report::default());
         let policy = match policy {
-            Policy::Overwrite => "OVERWRITE",
-            Policy::Abort | Policy::Skip => "SKIP",
+            ConflictPolicyArg::Overwrite => "OVERWRITE",
+            ConflictPolicyArg::Abort | ConflictPolicyArg::Skip => "SKIP",
         };
         let how = [
             ("policy", policy),
@@ -236,7 +235,7 @@ impl Import {
         for (shown, results) in written? {
             intake.record_results(shown, results);
         }
-        intake.report.notices.remove(&self.met);
+        intake.report.notices.remove(&self.satisfied_topics);
         Ok(intake.report)
     }
 
@@ -259,28 +258,29 @@ impl Import {
         how: &[(&str, &str)],
     ) -> Result<(Vec<String>, Vec<ItemImportResult>), Failure> {
         let (items, shown) = batch.into_parts();
-        let json = serde_json::to_vec(&items).map_err(|error| Failure::NotDone(error.to_string()))?;
+        let json = serde_json::to_vec(&items).map_err(|error| Failure::Failed(error.to_string()))?;
         let params = [
             how,
             &[("message", self.message.as_str()), ("source", &self.source)],
         ]
         .concat();
         let mut attempt = 1;
-        let answer = loop {
+        let response = loop {
             match self
                 .client
                 .post_extension_json(IMPORT_API_PATH, &params, json.clone())
                 .await
             {
-                Ok(answer) => break answer,
-                // Servers before 0.4 do not support these items, which are sent in separate batches.
-                Err(ClientError::Refused(why))
+                Ok(response) => break response,
+                // Servers before 0.4 do not support prompts and skills, which are therefore sent in separate
+                // batches.
+                Err(ClientError::Refused(reason))
                     if attempt == REQUEST_ATTEMPTS_MAX
                         && matches!(items.first(), Some(Item::Resource(_))) =>
                 {
                     return Ok((
                         shown,
-                        vec![ItemImportResult::new(Outcome::Refused, why); items.len()],
+                        vec![ItemImportResult::new(Outcome::Refused, reason); items.len()],
                     ));
                 }
                 // Retrying is safe: items that were already written are now reported as equal.
@@ -291,18 +291,18 @@ impl Import {
             }
             attempt += 1;
         };
-        let answer: ImportBatchResponse = serde_json::from_value(answer)
-            .map_err(|error| Failure::NotDone(format!("failed to parse the response: {error}")))?;
-        self.stores_base = answer.stores_base;
-        let met = answer.met.into_iter();
-        self.met = met
+        let response: ImportBatchResponse = serde_json::from_value(response)
+            .map_err(|error| Failure::Failed(format!("failed to parse the response: {error}")))?;
+        self.stores_base = response.stores_base;
+        let met = response.met.into_iter();
+        self.satisfied_topics = met
             .filter_map(|topic| serde_json::from_value(topic).ok())
             .collect();
-        Ok((shown, answer.results))
+        Ok((shown, response.results))
     }
 }
 
-/// Completes the report of a pass with the result of reading the source, which may have ended prematurely.
+/// Completes the report of an import pass with the result of reading the source, which may have ended prematurely.
 ///
 /// # Errors
 /// The source failed before producing any item.
@@ -310,13 +310,13 @@ pub(crate) fn finish_report(read: Result<(), Failure>, mut report: Report) -> Re
     match read {
         Err(error) if report.is_empty() => Err(error),
         read => {
-            report.broken_off = read.err().map(|error| error.to_string());
+            report.abort_reason = read.err().map(|error| error.to_string());
             Ok(report)
         }
     }
 }
 
-/// MD5s of the configs that a server has in the namespaces of a report.
+/// Returns the MD5s of the server's configs in the namespaces that the report covers.
 pub(crate) async fn config_md5s(
     client: &mut Client,
     report: &Report,
@@ -324,7 +324,7 @@ pub(crate) async fn config_md5s(
     let namespaces: BTreeSet<_> = report.md5s.keys().map(|name| &name.namespace).collect();
     let mut there = BTreeMap::new();
     for namespace in namespaces {
-        for config in client.configs(default_as_public(namespace), "", "").await? {
+        for config in client.configs(namespace_or_public(namespace), "", "").await? {
             let name = Name::new(namespace, &config.group, &config.data_id);
             there.insert(name, config.md5().to_owned());
         }
@@ -338,6 +338,6 @@ pub(crate) fn ignore_closed_channel(read: Result<(), SourceError>) -> Result<(),
     match read {
         Ok(()) | Err(SourceError::Stopped) => Ok(()),
         Err(SourceError::Client(error)) => Err(error.into()),
-        Err(error) => Err(Failure::NotDone(error.to_string())),
+        Err(error) => Err(Failure::Failed(error.to_string())),
     }
 }

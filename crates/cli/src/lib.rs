@@ -5,7 +5,7 @@
 //! with their help. Every other module implements a command or a group of commands, or a shared part: the `client`, the
 //! `output`, the `confirm` prompts, and the `exit` codes.
 
-mod advice;
+mod error_hints;
 mod ai;
 mod arguments;
 mod backup;
@@ -21,7 +21,7 @@ mod exit;
 mod export;
 mod follow;
 mod health;
-mod hints;
+mod typo_hints;
 mod import;
 pub mod invocation;
 mod limit;
@@ -33,9 +33,9 @@ mod profile;
 mod progress;
 mod recover;
 mod release;
-mod selection;
+mod server_selection;
 mod service;
-mod sync_base;
+mod last_synced;
 mod users;
 mod watch;
 mod webhook;
@@ -44,47 +44,48 @@ use std::path::Path;
 use std::process::ExitCode;
 
 pub use self::arguments::summary::commands_markdown;
-use self::arguments::{Action, Command, Refusal};
+use self::arguments::{Action, Command, ArgumentsError};
 use self::context::Context;
 pub use self::dev::{DevServer, ShutdownTriggers};
 use self::exit::fail;
 pub use self::exit::{Exit, exit_codes_markdown, report_failure};
 use self::output::Output;
-use self::selection::ServerSelection;
+use self::server_selection::ServerSelection;
 use client::ClientError;
 use engine::backup::BackupError;
-use engine::settings::{Loaded, Settings};
+use engine::settings::{LoadedSettings, Settings};
 use engine::terminal::{print, print_error};
 
 /// The next step of the program, after the command line has been read.
 #[derive(Debug)]
 pub enum StartupAction {
     /// Run the server.
-    Server(Box<Loaded>),
-    /// Run a throwaway server. The settings include neither its data directory nor free ports; [`DevServer`] adds them.
-    Dev(Box<Loaded>, DevServer),
+    Server(Box<LoadedSettings>),
+    /// Run a temporary server. The settings include neither its data directory nor free ports; [`DevServer`]
+    /// adds them.
+    Dev(Box<LoadedSettings>, DevServer),
     /// Exit with this code.
-    End(ExitCode),
+    Exit(ExitCode),
 }
 
 /// Parses the command line of this process and runs the command.
 pub fn start() -> StartupAction {
     let invocation = match arguments::from_process() {
         Ok(invocation) => invocation,
-        Err(refusal) => return StartupAction::End(report_invalid_arguments(refusal)),
+        Err(rejection) => return StartupAction::Exit(report_invalid_arguments(rejection)),
     };
     let loaded = invocation.loaded;
     match invocation.action {
         Action::Serve => StartupAction::Server(Box::new(loaded)),
         Action::Dev(command, flags) => match DevServer::new(command, flags) {
             Ok(dev) => StartupAction::Dev(Box::new(loaded), dev),
-            Err(reason) => StartupAction::End(report_failure(reason)),
+            Err(reason) => StartupAction::Exit(report_failure(reason)),
         },
         Action::PrintSettings => {
             let printed = Ok(Output::text(loaded.printed + "\n"));
-            StartupAction::End(print_result(printed, Exit::NotDone, false))
+            StartupAction::Exit(print_result(printed, Exit::Failed, false))
         }
-        Action::Run(command) => StartupAction::End(run(
+        Action::Run(command) => StartupAction::Exit(run(
             command,
             loaded.settings,
             &invocation.selection,
@@ -93,28 +94,33 @@ pub fn start() -> StartupAction {
     }
 }
 
-fn report_invalid_arguments(refusal: Refusal) -> ExitCode {
-    match refusal {
-        Refusal::CommandLine(error) => {
+fn report_invalid_arguments(rejection: ArgumentsError) -> ExitCode {
+    match rejection {
+        ArgumentsError::CommandLine(error) => {
             let is_help = !error.use_stderr();
             // A reader that closes the pipe early, as `head` does, is not a failure, and other write errors cannot be
             // reported.
             drop(error.print());
-            if is_help { Exit::Done } else { Exit::WrongArguments }.into()
+            if is_help {
+                Exit::Success
+            } else {
+                Exit::InvalidArguments
+            }
+            .into()
         }
-        Refusal::Mistakes(errors) => report_failure(errors),
+        ArgumentsError::Mistakes(errors) => report_failure(errors),
     }
 }
 
 /// Reason why a command failed.
 #[derive(Debug, thiserror::Error)]
 enum Failure {
-    #[error("{}", advice::error_with_hint(.0))]
+    #[error("{}", error_hints::error_with_hint(.0))]
     Client(#[from] ClientError),
     #[error(transparent)]
     Backup(#[from] BackupError),
     #[error("{0}")]
-    NotDone(String),
+    Failed(String),
     /// It is unknown whether the command took effect or still will.
     #[error("{0}")]
     Unknown(String),
@@ -123,7 +129,7 @@ enum Failure {
 impl Failure {
     fn file(path: &Path) -> impl FnOnce(std::io::Error) -> Failure {
         let path = path.display().to_string();
-        move |error| Failure::NotDone(format!("{path}: {error}"))
+        move |error| Failure::Failed(format!("{path}: {error}"))
     }
 }
 
@@ -137,7 +143,7 @@ fn run(mut command: Command, mut settings: Settings, selection: &ServerSelection
     // If the output of a cluster change is lost, the command can safely be retried.
     let without_output = match command {
         Command::Cluster(_) => Exit::Unknown,
-        _ => Exit::NotDone,
+        _ => Exit::Failed,
     };
     // Standard output carries the data itself, so a JSON error must not be appended to partial data.
     let is_streamed = match &command {
@@ -172,7 +178,7 @@ fn resolve_target_server(
             ));
         }
         Command::Backup(backup) if backup.query.is_some() => {}
-        // `health` selects its server for each attempt.
+        // `rnacos health` resolves the server address again for each attempt.
         Command::Cluster(_)
         | Command::Health(_)
         | Command::Completions { .. }
@@ -190,10 +196,10 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Machine(command) => machine::run(&command, settings).await,
         Command::Namespace(command) => namespace::run(&command, settings).await,
         Command::Mcp(command) => {
-            Box::pin(ai::run_document_command(ai::AiEntryKind::Mcp, &command, settings)).await
+            Box::pin(ai::run_mcp_or_agent_command(ai::AiEntryKind::Mcp, &command, settings)).await
         }
         Command::Agent(command) => {
-            Box::pin(ai::run_document_command(
+            Box::pin(ai::run_mcp_or_agent_command(
                 ai::AiEntryKind::Agent,
                 &command,
                 settings,
@@ -218,7 +224,7 @@ async fn execute(command: Command, settings: &Settings, selection: &ServerSelect
         Command::Cluster(command) => cluster::run(&command, &settings.cluster).await,
         Command::Recover(local) => recover::run(local.command, &settings.storage.dir, local.json),
         Command::Completions { shell } => Ok(manual::completions(shell)),
-        Command::Dev(_) => unreachable!("`dev` is handled as a separate action"),
+        Command::Dev(_) => unreachable!("`rnacos dev` is dispatched before the other commands"),
         Command::Man => manual::man_page(),
         Command::Version { json } => Ok(manual::version(json)),
     }
@@ -231,7 +237,7 @@ fn print_result(result: CommandResult, without_output: Exit, json: bool) -> Exit
         exit: if matches!(failure, Failure::Unknown(_)) {
             Exit::Unknown
         } else {
-            Exit::NotDone
+            Exit::Failed
         },
         note: Some(format!("rnacos: {failure}")),
         ..match json {

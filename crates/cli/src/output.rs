@@ -15,7 +15,7 @@ use engine::terminal::print_error;
 #[derive(Debug, Default)]
 pub(crate) struct Output {
     pub(crate) text: Vec<u8>,
-    /// [`Exit::NotDone`] if nothing failed but the result is negative, for example because `config diff` found
+    /// [`Exit::Failed`] if nothing failed but the result is negative, for example because `config diff` found
     /// differences.
     pub(crate) exit: Exit,
     /// ID of the release that the command created.
@@ -24,10 +24,11 @@ pub(crate) struct Output {
     pub(crate) note: Option<String>,
 }
 
-/// The warnings that this process has printed.
+/// Warnings already printed by this process.
 static PRINTED_WARNINGS: Mutex<Vec<String>> = Mutex::new(Vec::new());
 
-/// Prints a warning on standard error, unless it was printed before. The JSON result of a write repeats it.
+/// Prints a warning on standard error, unless it was printed before. The warning is also included in the JSON
+/// result of a write.
 pub(crate) fn warn(warning: impl Display) {
     let warning = warning.to_string();
     let warning = sanitize_line(warning.strip_prefix("warning: ").unwrap_or(&warning));
@@ -72,9 +73,9 @@ impl Output {
         Output::text(text)
     }
 
-    /// Sets the exit code to 1 if the result is negative.
+    /// Sets the exit code to 1 for a negative result, such as differences found by `config diff`.
     pub(crate) fn with_failure_exit_code(self, is_no: bool) -> Output {
-        let exit = if is_no { Exit::NotDone } else { self.exit };
+        let exit = if is_no { Exit::Failed } else { self.exit };
         Output { exit, ..self }
     }
 
@@ -99,11 +100,11 @@ impl Output {
 
     /// The result of removing an object that does not exist: success with a warning, or an error if `must_exist` is
     /// set.
-    pub(crate) fn already_removed_result(json: bool, must_exist: bool, why: String) -> CommandResult {
+    pub(crate) fn already_removed_result(json: bool, must_exist: bool, reason: String) -> CommandResult {
         if must_exist {
-            return Err(Failure::NotDone(why));
+            return Err(Failure::Failed(reason));
         }
-        warn(why);
+        warn(reason);
         Ok(Output::success(json, "nothing to remove"))
     }
 }
@@ -116,7 +117,7 @@ pub(crate) fn format_count(count: impl ToString, noun: &str) -> String {
 }
 
 /// Returns a string field of a server response; empty if it is missing.
-pub(crate) fn field(value: &Value, name: &str) -> String {
+pub(crate) fn field_or_empty(value: &Value, name: &str) -> String {
     let text = value.get(name).and_then(Value::as_str);
     text.unwrap_or_default().to_owned()
 }
@@ -136,7 +137,8 @@ pub(crate) fn format_table<T, const N: usize>(
         }
         last_column_bytes += row.last().map_or(0, |cell| cell.len());
     }
-    // The last column is not padded. Each row needs space for a line end and, while it is written, for two spaces.
+    // The last column is not padded. Each row needs space for a newline and, temporarily, for a two-space
+    // column separator.
     let padded = widths.iter().rev().skip(1).map(|width| width + 2).sum::<usize>();
     let mut text = String::with_capacity((padded + 3) * (items.len() + 1) + last_column_bytes);
     push_row(&mut text, head, widths);

@@ -7,7 +7,7 @@ use domain::model::format_date_time;
 use engine::terminal::print_error;
 
 /// Message suffix for a release that becomes a proposal: the proposal ID, if any, and its scheduled time.
-pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
+pub(crate) fn proposal_message_suffix(released: &ReleaseResult, route: &ReleaseOptions) -> String {
     let more: String = released
         .more_proposals
         .iter()
@@ -21,7 +21,7 @@ pub(crate) fn proposal_suffix(released: &ReleaseResult, route: &ReleaseOptions) 
 }
 
 /// The output of a command that created a release. Warnings go to standard error.
-pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
+pub(crate) fn release_output(context: &Context, sentence: String, released: &ReleaseResult) -> Output {
     released.warnings.iter().for_each(warn);
     if !context.json {
         return Output::success(false, sentence);
@@ -38,8 +38,8 @@ pub(crate) fn output(context: &Context, sentence: String, released: &ReleaseResu
     Output::json(&done)
 }
 
-/// Like [`output`], for a release of many items. `shown` has one line for each item, followed by the counts.
-pub(crate) fn summary(
+/// Like [`release_output`], for a release of many items. `shown` has one line for each item, followed by the counts.
+pub(crate) fn release_summary(
     context: &Context,
     mut shown: String,
     released: &ReleaseResult,
@@ -51,19 +51,19 @@ pub(crate) fn summary(
         } else {
             "proposed the changes"
         };
-        shown.push_str(&format!("\n{verb}{}", proposal_suffix(released, route)));
+        shown.push_str(&format!("\n{verb}{}", proposal_message_suffix(released, route)));
     }
     if let Some(id) = released.release.filter(|_| context.offers_undo && !context.json) {
         print_error(format!("to revert, run `rnacos config undo --release {id}`"));
     }
     Output {
         release: released.release,
-        ..output(context, shown, released)
+        ..release_output(context, shown, released)
     }
 }
 
 /// The result of a dry run on a server that does not support dry runs.
-pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
+pub(crate) fn local_dry_run_result(route: &ReleaseOptions) -> Result<ReleaseResult, Failure> {
     if route.needs_login() {
         return Err(unsupported_release_mode_error());
     }
@@ -79,7 +79,7 @@ pub(crate) fn unchecked_dry_run(route: &ReleaseOptions) -> Result<ReleaseResult,
 
 /// The error for a release mode (such as proposal or scheduled) that the server does not support.
 pub(crate) fn unsupported_release_mode_error() -> Failure {
-    Failure::NotDone(
+    Failure::Failed(
         "nothing was changed: this operation requires an rnacos server at feature level 4".to_owned(),
     )
 }

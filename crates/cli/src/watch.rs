@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::config::unified_diff;
 use crate::output::sanitize_line;
 use crate::{CommandResult, Context, Failure, Output};
-use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, Key, WatchConnection};
+use client::{ChangeNotification, Client, ClientError, ConnectionModule, Instance, ResourceKey, WatchConnection};
 use domain::model::address;
 use domain::model::{Md5, format_date_time};
 use engine::{clock, terminal};
@@ -16,16 +16,16 @@ use engine::{clock, terminal};
 /// Delay before reconnecting.
 const RECONNECT_DELAY: Duration = Duration::from_secs(1);
 
-/// A watched config or service, and the output of its changes.
+/// State of a `watch` command for one config or service.
 struct WatchState<'a, V> {
-    key: Key<'a>,
+    key: ResourceKey<'a>,
     json: bool,
     /// The last version read.
-    known: Option<V>,
+    last_version: Option<V>,
     /// Number of changes printed.
     shown: u64,
     /// Whether the process that reads standard output has closed the pipe, as `head -1` does.
-    is_unread: bool,
+    is_stdout_closed: bool,
 }
 
 trait WatchTarget {
@@ -34,7 +34,7 @@ trait WatchTarget {
 
     /// Reads the current version and starts listening.
     async fn start_watching(&mut self, client: &mut Client, on: &mut WatchConnection) -> Result<(), Failure>;
-    /// Handles a notification.
+    /// Handles a change notification pushed by the server.
     async fn handle_notification(
         &mut self,
         news: ChangeNotification,
@@ -44,26 +44,26 @@ trait WatchTarget {
 }
 
 /// Prints changes until the command is interrupted or `count` changes were printed. Reconnects after a failure.
-async fn watch<'a, V>(mut context: Context, key: Key<'a>, count: Option<u64>) -> CommandResult
+async fn watch<'a, V>(mut context: Context, key: ResourceKey<'a>, count: Option<u64>) -> CommandResult
 where
     WatchState<'a, V>: WatchTarget,
 {
     let mut watched = WatchState {
         key,
         json: context.json,
-        known: None,
+        last_version: None,
         shown: 0,
-        is_unread: false,
+        is_stdout_closed: false,
     };
     let (mut has_begun, mut was_away) = (false, false);
     loop {
         match watch_until_disconnected(&mut context.client, &mut watched, count, &mut has_begun).await {
             Ok(()) => return Ok(Output::default()),
-            Err(Failure::Client(ClientError::Unreachable(why))) if has_begun => {
-                terminal::print_error(format_args!("rnacos: {why}; retrying"));
+            Err(Failure::Client(ClientError::Unreachable(reason))) if has_begun => {
+                terminal::print_error(format_args!("rnacos: {reason}; retrying"));
                 was_away = true;
             }
-            // A node that has just started may have accepted the connection before it could issue a token for it.
+            // A node that has just started may accept connections before it can issue login tokens.
             Err(Failure::Client(ClientError::NotAllowed(_))) if was_away => was_away = false,
             Err(failure) => return Err(failure),
         }
@@ -83,8 +83,8 @@ where
     let mut listening = client.open_watch_connection(WatchState::<V>::MODULE).await?;
     watched.start_watching(client, &mut listening).await?;
     *has_begun = true;
-    while !watched.is_unread && count.is_none_or(|count| watched.shown < count) {
-        let news = listening.next().await?;
+    while !watched.is_stdout_closed && count.is_none_or(|count| watched.shown < count) {
+        let news = listening.next_notification().await?;
         watched.handle_notification(news, client, &mut listening).await?;
     }
     Ok(())
@@ -92,9 +92,9 @@ where
 
 impl<V> WatchState<'_, V> {
     fn print_change(&mut self, text: &str) -> Result<(), Failure> {
-        let is_read = terminal::print(text).map_err(|error| Failure::NotDone(error.to_string()))?;
+        let is_read = terminal::print(text).map_err(|error| Failure::Failed(error.to_string()))?;
         self.shown += 1;
-        self.is_unread = !is_read;
+        self.is_stdout_closed = !is_read;
         Ok(())
     }
 }
@@ -104,7 +104,7 @@ fn format_current_time() -> String {
 }
 
 /// `rnacos config watch`
-pub(super) async fn config(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_config(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
     watch::<Option<String>>(context, key, count).await
 }
 
@@ -117,7 +117,7 @@ impl WatchState<'_, Option<String>> {
         on: &mut WatchConnection,
     ) -> Result<(), Failure> {
         loop {
-            let text = client.config(self.key).await?.map(|config| config.content);
+            let text = client.get_config(self.key).await?.map(|config| config.content);
             let md5 = text.as_ref().map(|text| Md5::of(text.as_bytes()).hex());
             self.update(text)?;
             let md5 = md5.as_ref().map(|md5| md5.as_str()).unwrap_or_default();
@@ -128,7 +128,7 @@ impl WatchState<'_, Option<String>> {
     }
 
     fn update(&mut self, text: Option<String>) -> Result<(), Failure> {
-        let Some(before) = self.known.replace(text.clone()) else {
+        let Some(before) = self.last_version.replace(text.clone()) else {
             return Ok(());
         };
         if before == text {
@@ -168,13 +168,13 @@ impl WatchTarget for WatchState<'_, Option<String>> {
 }
 
 /// `rnacos service watch`
-pub(super) async fn service(context: Context, key: Key<'_>, count: Option<u64>) -> CommandResult {
+pub(super) async fn watch_service(context: Context, key: ResourceKey<'_>, count: Option<u64>) -> CommandResult {
     watch::<Vec<Instance>>(context, key, count).await
 }
 
 impl WatchState<'_, Vec<Instance>> {
     fn update(&mut self, now_there: Vec<Instance>) -> Result<(), Failure> {
-        let Some(before) = self.known.replace(now_there.clone()) else {
+        let Some(before) = self.last_version.replace(now_there.clone()) else {
             return Ok(());
         };
         let lines = instance_diff_lines(&before, &now_there);

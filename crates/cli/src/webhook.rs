@@ -3,16 +3,16 @@
 use http::Method;
 use serde_json::json;
 
-use crate::arguments::server::Server;
-use crate::arguments::webhook::{HookArguments, WebhookCommand};
-use crate::output::field;
+use crate::arguments::server::ConnectionArgs;
+use crate::arguments::webhook::{WebhookOptions, WebhookCommand};
+use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use engine::settings::Settings;
 
 const WEBHOOKS_API_PATH: &str = "/v3/console/rnacos/webhooks";
 
 pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> CommandResult {
-    let open = |server: &Server| Context::open(server, settings);
+    let open = |server: &ConnectionArgs| Context::open(server, settings);
     match command {
         WebhookCommand::Ls { server } => list(Context::read_only(server, settings)?).await,
         WebhookCommand::Add {
@@ -49,7 +49,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
             )
             .await
         }
-        WebhookCommand::Test { number, server } => test(open(server)?, *number).await,
+        WebhookCommand::Test { number, server } => send_test_message(open(server)?, *number).await,
         WebhookCommand::Resume { number, skip, server } => {
             let mut context = open(server)?;
             context.confirm_write(&format!("resume deliveries to webhook {number}"))?;
@@ -65,7 +65,7 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
                 .await?;
             let mut all = all.as_array().into_iter().flatten();
             if all.any(|hook| hook["number"] == *number && hook["isOn"] == false) {
-                return Err(Failure::NotDone(format!(
+                return Err(Failure::Failed(format!(
                     "webhook {number} is disabled; enable it with `rnacos webhook set {number} --on true`"
                 )));
             }
@@ -80,15 +80,15 @@ pub(super) async fn run(command: &WebhookCommand, settings: &Settings) -> Comman
     }
 }
 
-/// Checks the namespace of a filter, unless it is a pattern.
-async fn check_filter_namespace(context: Context, change: &HookArguments) -> Result<Context, Failure> {
+/// Checks that the namespace in a webhook's event filter exists, unless it is a pattern.
+async fn check_filter_namespace(context: Context, change: &WebhookOptions) -> Result<Context, Failure> {
     let id = change.of_namespace.as_deref().filter(|id| !id.contains('*'));
     context.check_namespaces(id.as_slice()).await
 }
 
 /// Returns the request parameters for the arguments that were given.
-fn request_params(change: &HookArguments) -> Vec<(&'static str, String)> {
-    let HookArguments {
+fn request_params(change: &WebhookOptions) -> Vec<(&'static str, String)> {
+    let WebhookOptions {
         name,
         form,
         language,
@@ -127,7 +127,7 @@ async fn list(mut context: Context) -> CommandResult {
         .await?;
     let rows = found.as_array().into_iter().flatten().map(|one| {
         let is = |name: &str| one[name].as_bool().unwrap_or_default();
-        let state = match (is("isOn"), is("isStopped"), &*field(one, "error")) {
+        let state = match (is("isOn"), is("isStopped"), &*field_or_empty(one, "error")) {
             (false, ..) => "off".to_owned(),
             (true, true, error) => format!("stopped: {error}"),
             (true, false, "") => "on".to_owned(),
@@ -135,9 +135,9 @@ async fn list(mut context: Context) -> CommandResult {
         };
         [
             one["number"].to_string(),
-            field(one, "name"),
-            field(one, "host"),
-            field(one, "form"),
+            field_or_empty(one, "name"),
+            field_or_empty(one, "host"),
+            field_or_empty(one, "form"),
             state,
         ]
     });
@@ -146,18 +146,18 @@ async fn list(mut context: Context) -> CommandResult {
     Ok(Output::table(context.json, &found, head, &rows))
 }
 
-async fn add(mut context: Context, url: &str, change: &HookArguments) -> CommandResult {
+async fn add(mut context: Context, url: &str, change: &WebhookOptions) -> CommandResult {
     context.confirm_write("add a webhook")?;
     let params = [vec![("url", url.to_owned())], request_params(change)].concat();
-    let made = context
+    let created = context
         .client
         .request_extension(Method::POST, WEBHOOKS_API_PATH, &borrow_params(&params))
         .await?;
     if context.json {
-        return Ok(Output::json(&made));
+        return Ok(Output::json(&created));
     }
-    let mut done = format!("added webhook {}\n", made["number"]);
-    if let Some(secret) = made["secret"].as_str().filter(|secret| !secret.is_empty()) {
+    let mut done = format!("added webhook {}\n", created["number"]);
+    if let Some(secret) = created["secret"].as_str().filter(|secret| !secret.is_empty()) {
         done.push_str(&format!("signing secret (shown only once): {secret}\n"));
     }
     Ok(Output::text(done))
@@ -184,7 +184,7 @@ async fn send_webhook_change(
     Ok(Output::success(context.json, format!("{done} webhook {number}")))
 }
 
-async fn test(mut context: Context, number: u32) -> CommandResult {
+async fn send_test_message(mut context: Context, number: u32) -> CommandResult {
     let number = number.to_string();
     let path = format!("{WEBHOOKS_API_PATH}/test");
     let answered = context
@@ -192,9 +192,9 @@ async fn test(mut context: Context, number: u32) -> CommandResult {
         .request_extension(Method::POST, &path, &[("number", &number)])
         .await?;
     if answered["isAccepted"].as_bool() != Some(true) {
-        let why = answered["error"].as_str().unwrap_or_default();
-        return Err(Failure::NotDone(format!(
-            "failed to deliver the test message: {why}"
+        let reason = answered["error"].as_str().unwrap_or_default();
+        return Err(Failure::Failed(format!(
+            "failed to deliver the test message: {reason}"
         )));
     }
     Ok(Output::success(context.json, "delivered the test message"))

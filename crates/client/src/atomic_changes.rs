@@ -8,16 +8,17 @@ use super::configs::{Condition, NewConfig};
 use super::transport::ApiRequest;
 use super::{Client, HttpResponse, Result};
 
-/// A change of one config.
+/// One publish or delete operation in an atomic batch.
 #[derive(Clone, Copy, Debug)]
 pub struct ConfigChange<'a> {
     /// Group of the config.
     pub group: &'a str,
     /// Data ID of the config.
     pub data_id: &'a str,
-    /// The new version; `None` deletes the config. Its message is ignored in favour of the message of the batch.
+    /// The config version to publish; `None` deletes the config. Its message is ignored in favour of the
+    /// message of the batch.
     pub new: Option<NewConfig<'a>>,
-    /// Precondition on the current version.
+    /// Precondition on the config's current version.
     pub condition: Condition<'a>,
 }
 
@@ -68,8 +69,8 @@ impl<'a> ConfigChange<'a> {
 }
 
 impl Client {
-    /// Applies all changes atomically. Returns `false` if the server does not support this, in which case nothing was
-    /// changed.
+    /// Applies a batch of config changes atomically. Returns `false` if the server does not support atomic
+    /// batches, in which case nothing was changed.
     ///
     /// # Errors
     /// The server rejects the request, in which case nothing was changed, or does not respond.
@@ -79,7 +80,7 @@ impl Client {
         changes: &[ConfigChange<'_>],
         message: &str,
     ) -> Result<bool> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(false);
         }
         let changes = Value::from_iter(changes.iter().copied().map(ConfigChange::to_json)).to_string();
@@ -88,28 +89,28 @@ impl Client {
             params.push(("changeMessage", message));
         }
         let asked = ApiRequest {
-            verb: &Method::POST,
+            method: &Method::POST,
             path: "/v3/admin/cs/config/batch",
             params: &params,
             headers: &[],
         };
-        let answer = self.transport.send_api_request(asked).await?;
-        if is_route_unsupported(&answer) {
+        let response = self.transport.send_api_request(asked).await?;
+        if is_route_unsupported(&response) {
             return Ok(false);
         }
-        Ok(self.parse_v3_data(&answer)?.is_some())
+        Ok(self.parse_v3_data(&response)?.is_some())
     }
 }
 
-/// Whether the server does not support atomic changes: the route allows only other methods, or the cluster still has
-/// nodes of an older version.
-pub(super) fn is_route_unsupported(answer: &HttpResponse) -> bool {
-    let refused = [
+/// Whether the response shows that atomic changes are unsupported: the route allows only other methods, or
+/// the cluster still has nodes of an older version.
+pub(super) fn is_route_unsupported(response: &HttpResponse) -> bool {
+    let rejected = [
         StatusCode::NOT_FOUND,
         StatusCode::METHOD_NOT_ALLOWED,
         StatusCode::NOT_IMPLEMENTED,
     ];
     let is_too_early =
-        answer.status == StatusCode::SERVICE_UNAVAILABLE && answer.body_text().contains("feature level");
-    refused.contains(&answer.status) || answer.headers.contains_key(ALLOW) || is_too_early
+        response.status == StatusCode::SERVICE_UNAVAILABLE && response.body_text().contains("feature level");
+    rejected.contains(&response.status) || response.headers.contains_key(ALLOW) || is_too_early
 }

@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::limits::DataKeyTransport;
 use super::transport::ApiRequest;
 use super::{
-    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, Key, Result, first_field_as_string,
+    Attributes, Client, ClientError, DATA_KEYS_UNSUPPORTED, HttpResponse, ResourceKey, Result, first_field_as_string,
     is_cipher_data_id,
 };
 use domain::model::Md5;
@@ -15,7 +15,7 @@ use domain::model::Md5;
 /// An MD5 that matches no content. Servers compare it only if the config exists.
 const UNMATCHABLE_MD5: &str = "00000000000000000000000000000000";
 
-/// A config.
+/// A config as read from a server: content, MD5 and attributes.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Config {
@@ -27,7 +27,7 @@ pub struct Config {
     #[serde(flatten)]
     pub attributes: Attributes,
     /// Whether the server decrypted the content. If so, the MD5 is still that of the ciphertext, and there is no data
-    /// key. See [`Client::with_ciphertext`].
+    /// key. See [`Client::fetch_stored_form`].
     #[serde(skip)]
     pub is_decrypted: bool,
 }
@@ -39,7 +39,7 @@ impl Config {
     }
 }
 
-/// Precondition on the current version that must be met for a publish to succeed.
+/// Precondition on a config's current version that must be met for a publish to succeed.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Condition<'a> {
     /// No precondition.
@@ -79,11 +79,11 @@ pub struct NewConfig<'a> {
     pub attributes: &'a Attributes,
     /// Change message, recorded in the history.
     pub message: &'a str,
-    /// Precondition on the current version.
+    /// Precondition on the config's current version.
     pub condition: Condition<'a>,
 }
 
-pub(super) fn v3_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v3_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -91,7 +91,7 @@ pub(super) fn v3_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<
     ]
 }
 
-pub(super) fn v1_config_params<'a>((namespace, group, data_id): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn v1_config_params<'a>((namespace, group, data_id): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     // Nacos 1 and 2 use an empty ID for the default namespace.
     let tenant = if namespace == "public" { "" } else { namespace };
     vec![("tenant", tenant), ("group", group), ("dataId", data_id)]
@@ -102,7 +102,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn config(&mut self, key: Key<'_>) -> Result<Option<Config>> {
+    pub async fn get_config(&mut self, key: ResourceKey<'_>) -> Result<Option<Config>> {
         let found = match self
             .request_v3(Method::GET, "/v3/admin/cs/config", &v3_config_params(key))
             .await
@@ -115,15 +115,15 @@ impl Client {
             return Ok(found.is_object().then(|| parse_config(&found)));
         }
         let params = [v1_config_params(key), vec![("show", "all")]].concat();
-        let answer = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
-            Ok(answer) => answer,
+        let response = match self.request_v1(Method::GET, "/v1/cs/configs", &params).await {
+            Ok(response) => response,
             Err(ClientError::NotFound(_)) => return Ok(None),
             Err(error) => return Err(error),
         };
-        Ok(if is_raw_content_response(&answer) {
-            Some(config_from_content(&answer))
+        Ok(if is_raw_content_response(&response) {
+            Some(config_from_content(&response))
         } else {
-            let found = serde_json::from_slice::<Value>(&answer.body).unwrap_or_default();
+            let found = serde_json::from_slice::<Value>(&response.body).unwrap_or_default();
             found.is_object().then(|| parse_config(&found))
         })
     }
@@ -133,7 +133,7 @@ impl Client {
     /// # Errors
     /// [`ClientError::Conflict`] if the current version is not the expected one. Also fails if the server rejects the
     /// request or does not respond.
-    pub async fn publish(&mut self, key: Key<'_>, new: NewConfig<'_>) -> Result<()> {
+    pub async fn publish(&mut self, key: ResourceKey<'_>, new: NewConfig<'_>) -> Result<()> {
         let condition = new.condition.cas_md5_header().map(|md5| ("casMd5", md5));
         let with = |mut params: Vec<_>, tags_name: &'static str| {
             params.push(("content", new.content));
@@ -143,12 +143,12 @@ impl Client {
             }
             params
         };
-        // Attributes that another server accepted may exceed the length limits of a regular publish; `copy` marks them
-        // as copied.
+        // Attributes that another server accepted may exceed the length limits of a regular publish; the
+        // `copy` parameter selects the higher limits for copied configs.
         let params = [with(v3_config_params(key), "configTags"), vec![("copy", "true")]].concat();
         let done = self
             .send_v3_request(ApiRequest {
-                verb: &Method::POST,
+                method: &Method::POST,
                 path: "/v3/admin/cs/config",
                 params: &params,
                 headers: condition.as_slice(),
@@ -166,23 +166,23 @@ impl Client {
         }
         let published = self
             .send_v1_request(ApiRequest {
-                verb: &Method::POST,
+                method: &Method::POST,
                 path: "/v1/cs/configs",
                 params: &with(v1_config_params(key), "config_tags"),
                 headers: condition.as_slice(),
             })
             .await;
-        let refused = match published {
-            Ok(answer) if answer.body_text() == "true" => return Ok(()),
-            Ok(answer) => {
-                ClientError::Refused(format!("failed to publish the config: {}", answer.body_text()))
+        let rejected = match published {
+            Ok(response) if response.body_text() == "true" => return Ok(()),
+            Ok(response) => {
+                ClientError::Refused(format!("failed to publish the config: {}", response.body_text()))
             }
             Err(error @ ClientError::Refused(_)) => error,
             Err(error) => return Err(error),
         };
         // The error response does not say whether the precondition failed.
         self.check_precondition(key, new.condition).await?;
-        Err(refused)
+        Err(rejected)
     }
 
     /// Whether a config with these attributes must be published over gRPC, because API v1 would drop its data key.
@@ -197,9 +197,9 @@ impl Client {
         }
     }
 
-    /// Checks that the current version meets the precondition.
-    async fn check_precondition(&mut self, key: Key<'_>, condition: Condition<'_>) -> Result<()> {
-        if condition == Condition::Any || condition.is_satisfied_by(self.config(key).await?.as_ref()) {
+    /// Checks that the config's current version meets the precondition.
+    async fn check_precondition(&mut self, key: ResourceKey<'_>, condition: Condition<'_>) -> Result<()> {
+        if condition == Condition::Any || condition.is_satisfied_by(self.get_config(key).await?.as_ref()) {
             return Ok(());
         }
         Err(ClientError::Conflict(
@@ -211,7 +211,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn delete_config(&mut self, key: Key<'_>) -> Result<()> {
+    pub async fn delete_config(&mut self, key: ResourceKey<'_>) -> Result<()> {
         let done = self
             .request_v3(Method::DELETE, "/v3/admin/cs/config", &v3_config_params(key))
             .await?;
@@ -226,9 +226,9 @@ impl Client {
     }
 }
 
-/// Some routes return `false` instead of an error.
-pub(super) fn require_true(answer: &Value, otherwise: &str) -> Result<()> {
-    if *answer == Value::Bool(false) {
+/// Converts a `false` response, which some routes return on failure, into an error.
+pub(super) fn require_true(response: &Value, otherwise: &str) -> Result<()> {
+    if *response == Value::Bool(false) {
         return Err(ClientError::Refused(otherwise.to_owned()));
     }
     Ok(())
@@ -257,16 +257,16 @@ pub(super) fn parse_config(found: &Value) -> Config {
     }
 }
 
-/// r-nacos always responds with the bare content and its MD5.
-fn is_raw_content_response(answer: &HttpResponse) -> bool {
-    answer.headers.contains_key("content-md5")
+/// Whether the response is only the raw content with its MD5, as r-nacos always sends it.
+fn is_raw_content_response(response: &HttpResponse) -> bool {
+    response.headers.contains_key("content-md5")
 }
 
-fn config_from_content(answer: &HttpResponse) -> Config {
-    let header = |name: &str| answer.headers.get(name).and_then(|value| value.to_str().ok());
+fn config_from_content(response: &HttpResponse) -> Config {
+    let header = |name: &str| response.headers.get(name).and_then(|value| value.to_str().ok());
     Config {
-        content: String::from_utf8_lossy(&answer.body).into_owned(),
-        md5: Md5::of(&answer.body).to_string(),
+        content: String::from_utf8_lossy(&response.body).into_owned(),
+        md5: Md5::of(&response.body).to_string(),
         attributes: Attributes {
             kind: header("config-type").unwrap_or_default().to_owned(),
             encrypted_data_key: Some(header("encrypted-data-key").unwrap_or_default().to_owned()),

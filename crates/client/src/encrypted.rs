@@ -10,7 +10,7 @@ use proto::nacos::config::{ConfigPublishRequest, ConfigQueryRequest, ConfigQuery
 
 use super::configs::v3_config_params;
 use super::{
-    Client, ClientError, Config, ConnectionModule, Key, Result, SYNC_CLIENT_VERSION, WatchConnection,
+    Client, ClientError, Config, ConnectionModule, ResourceKey, Result, SYNC_CLIENT_VERSION, WatchConnection,
     error_responses, first_field_as_string, grpc_connection_error,
 };
 use domain::model::Md5;
@@ -37,25 +37,26 @@ struct ServedConfig {
 }
 
 impl Client {
-    /// The config as stored. If the server decrypted it, fetches its ciphertext and data key.
+    /// Returns the config in its stored form. If the server decrypted it, fetches its ciphertext and data
+    /// key.
     ///
     /// # Errors
     /// [`ClientError::Refused`] if no route returns the ciphertext, [`ClientError::Conflict`] if the config was changed
     /// since it was read.
-    pub async fn with_ciphertext(&mut self, key: Key<'_>, mut config: Config) -> Result<Config> {
+    pub async fn fetch_stored_form(&mut self, key: ResourceKey<'_>, mut config: Config) -> Result<Config> {
         if !config.is_decrypted {
             return Ok(config);
         }
-        let withheld = |why: &dyn std::fmt::Display| {
+        let withheld = |reason: &dyn std::fmt::Display| {
             ClientError::Refused(format!(
-                "Nacos returns this config only in decrypted form ({why})"
+                "Nacos returns this config only in decrypted form ({reason})"
             ))
         };
         for _ in 0..CIPHERTEXT_FETCH_ATTEMPTS {
             let served = match self.fetch_served_config(key).await {
                 Ok(served) => served,
                 Err(ClientError::NotFound(_)) => ServedConfig::default(),
-                Err(error @ ClientError::Unreachable(_)) if !self.is_old => return Err(error),
+                Err(error @ ClientError::Unreachable(_)) if !self.is_v1_only => return Err(error),
                 Err(error) => return Err(withheld(&error)),
             };
             if Md5::of(served.content.as_bytes()).to_string() == config.md5 {
@@ -65,7 +66,9 @@ impl Client {
                 return Ok(config);
             }
             if served.is_beta {
-                return Err(withheld(&"SDKs on this host receive its beta version"));
+                return Err(withheld(
+                    &"SDKs on this host receive the beta version of the config",
+                ));
             }
             tokio::time::sleep(CIPHERTEXT_RETRY_DELAY).await;
         }
@@ -74,7 +77,7 @@ impl Client {
         ))
     }
 
-    async fn fetch_served_config(&mut self, key: Key<'_>) -> Result<ServedConfig> {
+    async fn fetch_served_config(&mut self, key: ResourceKey<'_>) -> Result<ServedConfig> {
         let path = "/v3/client/cs/config";
         if let Some(found) = self.request_v3(Method::GET, path, &v3_config_params(key)).await? {
             return Ok(ServedConfig {
@@ -84,18 +87,19 @@ impl Client {
             });
         }
         let request = ConfigQueryRequest {
-            tenant: tenant(key).into(),
+            tenant: tenant_id(key).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             ..ConfigQueryRequest::default()
         };
-        let connection = self.connect().await?;
-        let answer = connection.request_sender().send_grpc_request(&request).await?;
-        let answer: ConfigQueryResponse<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
+        let connection = self.open_grpc_connection().await?;
+        let response = connection.request_sender().send_grpc_request(&request).await?;
+        let response: ConfigQueryResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
         Ok(ServedConfig {
-            content: answer.content.unwrap_or_default().into_owned(),
-            key: answer.encrypted_data_key.unwrap_or_default().into_owned(),
-            is_beta: answer.beta,
+            content: response.content.unwrap_or_default().into_owned(),
+            key: response.encrypted_data_key.unwrap_or_default().into_owned(),
+            is_beta: response.beta,
         })
     }
 
@@ -103,7 +107,7 @@ impl Client {
     /// of a gray version.
     pub(super) async fn publish_over_grpc(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         content: &str,
         fields: &[(&str, &str)],
     ) -> Result<()> {
@@ -111,32 +115,32 @@ impl Client {
             .iter()
             .map(|(name, value)| ((*name).into(), (*value).into()));
         let request = ConfigPublishRequest {
-            tenant: tenant(key).into(),
+            tenant: tenant_id(key).into(),
             group: key.1.into(),
             data_id: key.2.into(),
             content: content.into(),
             addition_map: fields.collect(),
             ..ConfigPublishRequest::default()
         };
-        let connection = self.connect().await.map_err(|error| {
+        let connection = self.open_grpc_connection().await.map_err(|error| {
             ClientError::Refused(format!(
                 "the config is encrypted by a client, and this Nacos version accepts the key only over gRPC ({error})"
             ))
         })?;
         match connection.request_sender().send_grpc_request(&request).await {
-            Err(ClientError::Refused(why)) => {
-                Err(ClientError::Refused(error_responses::readable_message(&why)))
+            Err(ClientError::Refused(reason)) => {
+                Err(ClientError::Refused(error_responses::readable_message(&reason)))
             }
-            answer => answer.map(drop),
+            response => response.map(drop),
         }
     }
 
-    /// Opens a connection for one request. It identifies itself as a sync client, so that `follow finish` does not
-    /// count it as an application.
-    async fn connect(&mut self) -> Result<WatchConnection> {
+    /// Opens a gRPC connection for one request. It uses the client version of the registry sync, so that
+    /// `rnacos follow finish` does not count it as an application that has yet to migrate.
+    async fn open_grpc_connection(&mut self) -> Result<WatchConnection> {
         if self.transport.http.route().proxy.is_some() {
-            let why = "the server's gRPC port cannot be reached through a proxy";
-            return Err(ClientError::Unreachable(why.to_owned()));
+            let reason = "the server's gRPC port cannot be reached through a proxy";
+            return Err(ClientError::Unreachable(reason.to_owned()));
         }
         if let Some((at, error)) = &self.grpc_failure
             && at.elapsed() < GRPC_RETRY_DELAY
@@ -153,7 +157,7 @@ impl Client {
     }
 }
 
-/// Nacos 2 uses an empty ID for the default namespace.
-fn tenant<'a>((namespace, ..): Key<'a>) -> &'a str {
+/// Converts a namespace ID to a Nacos 2 tenant, which is empty for the default namespace.
+fn tenant_id<'a>((namespace, ..): ResourceKey<'a>) -> &'a str {
     if namespace == "public" { "" } else { namespace }
 }

@@ -4,7 +4,7 @@
 
 mod body;
 mod connect;
-mod race;
+mod happy_eyeballs;
 mod tls;
 mod trust;
 mod url;
@@ -27,7 +27,7 @@ pub use self::body::Body;
 #[cfg(feature = "grpc")]
 pub(crate) use self::connect::open_for_http2;
 pub use self::connect::open_socket;
-pub use self::race::first_success;
+pub use self::happy_eyeballs::first_success;
 pub use self::tls::{Tls, TlsFiles};
 pub use self::url::{Url, UrlCredentials};
 use domain::model::with_causes;
@@ -37,22 +37,22 @@ use domain::model::with_causes;
 pub enum HttpError {
     /// The string is not an HTTP URL.
     #[error("{0} is not a URL such as http://10.0.0.1:8848")]
-    NotUrl(String),
+    InvalidUrl(String),
     /// A TLS file is unreadable or invalid.
     #[error("{}: {why}", path.display())]
     File {
-        /// The file.
+        /// Path of the certificate or key file.
         path: PathBuf,
         /// The reason why the file cannot be used.
         why: String,
     },
     /// No CA certificates are available to verify the server's certificate.
     #[error("no CA certificates found in the system trust store")]
-    NoAuthority,
-    /// The caller's address rule forbids the address. Nothing was sent.
+    NoCaCertificate,
+    /// The caller's [`AddressRule`] blocks the server's address. Nothing was sent.
     #[error("{server} resolves to {address}, which is a blocked address")]
     Forbidden {
-        /// The server, as specified by the caller.
+        /// The server address, as specified by the caller.
         server: String,
         /// The address that the name was resolved to.
         address: IpAddr,
@@ -60,15 +60,15 @@ pub enum HttpError {
     /// The connection failed. Nothing was sent.
     #[error("no server answers at {server} ({why})")]
     Unreachable {
-        /// The server, as specified by the caller.
+        /// The server address, as specified by the caller.
         server: String,
         /// The reason why the connection failed.
         why: String,
     },
     /// The request was sent, but no response arrived. The server may have executed it.
     #[error("{server}: {why}")]
-    NoAnswer {
-        /// The server, as specified by the caller.
+    NoResponse {
+        /// The server address, as specified by the caller.
         server: String,
         /// The reason why no response arrived.
         why: String,
@@ -90,7 +90,7 @@ pub struct Limits {
     /// Timeout for name resolution, connecting and the TLS handshake.
     pub connect: Duration,
     /// Timeout from the request to the response headers, and between two chunks of the body.
-    pub answer: Duration,
+    pub response: Duration,
     /// Maximum size of a response that is read into memory.
     pub body_bytes: usize,
 }
@@ -99,7 +99,7 @@ impl Default for Limits {
     fn default() -> Limits {
         Limits {
             connect: Duration::from_secs(5),
-            answer: Duration::from_mins(1),
+            response: Duration::from_mins(1),
             body_bytes: 256 << 20,
         }
     }
@@ -117,7 +117,7 @@ impl AddressRule {
     }
 
     /// Allows all addresses, for servers that the user specified.
-    pub fn any() -> AddressRule {
+    pub fn allow_all() -> AddressRule {
         AddressRule::new(|_, _| true)
     }
 
@@ -133,29 +133,29 @@ impl fmt::Debug for AddressRule {
     }
 }
 
-/// How to reach a server.
+/// Connection settings for a server: URL, TLS, proxy and limits.
 #[derive(Clone, Debug)]
 pub struct Route {
-    /// The server.
+    /// URL of the server.
     pub url: Url,
     /// Trusted CA certificates and the client certificate; unused for `http` URLs. `None` uses the system trust store.
     pub tls: Option<Tls>,
     /// Proxy through which the server is reached.
     pub proxy: Option<Url>,
-    /// Allowed addresses.
+    /// Filter for the IP addresses and ports that the client may connect to.
     pub rule: AddressRule,
     /// Timeouts and size limit for each request.
     pub limits: Limits,
 }
 
 impl Route {
-    /// A direct route to a server, with no address restrictions.
+    /// Creates connection settings without a proxy or address restrictions.
     pub fn direct(url: Url) -> Route {
         Route {
             url,
             tls: None,
             proxy: None,
-            rule: AddressRule::any(),
+            rule: AddressRule::allow_all(),
             limits: Limits::default(),
         }
     }
@@ -164,19 +164,19 @@ impl Route {
 /// The status that a proxy returns for invalid credentials.
 const PROXY_LOGIN_REJECTED: http::StatusCode = http::StatusCode::PROXY_AUTHENTICATION_REQUIRED;
 
-/// Sends requests to one server sequentially over one connection. Clones share only the route, so their requests run
-/// concurrently.
+/// Sends requests to one server sequentially over one connection. Clones share only the connection settings,
+/// so their requests run concurrently.
 #[derive(Debug)]
 pub struct HttpClient {
     route: Arc<Route>,
-    open: Option<SendRequest<Full<Bytes>>>,
+    connection: Option<SendRequest<Full<Bytes>>>,
 }
 
 impl Clone for HttpClient {
     fn clone(&self) -> HttpClient {
         HttpClient {
             route: Arc::clone(&self.route),
-            open: None,
+            connection: None,
         }
     }
 }
@@ -192,11 +192,11 @@ impl HttpClient {
         }
         Ok(HttpClient {
             route: Arc::new(route),
-            open: None,
+            connection: None,
         })
     }
 
-    /// The route to the server.
+    /// The settings with which this client connects to its server.
     pub fn route(&self) -> &Route {
         &self.route
     }
@@ -215,29 +215,31 @@ impl HttpClient {
     /// # Errors
     /// No response arrives.
     pub async fn stream(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
-        // Version 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be literal.
+        // rnacos 0.3 sent proxy credentials without decoding them, so a percent sign in a password may be
+        // literal.
         let proxy = self.route.proxy.as_ref();
-        let Some(literal) = proxy.and_then(|proxy| proxy.login.as_ref()?.without_percent_decoding()) else {
+        let Some(literal) = proxy.and_then(|proxy| proxy.credentials.as_ref()?.without_percent_decoding())
+        else {
             return self.send(request).await;
         };
-        let answer = self.send(request.clone()).await;
-        let is_refused = match &answer {
-            Ok(answer) => answer.status() == PROXY_LOGIN_REJECTED,
+        let response = self.send(request.clone()).await;
+        let is_refused = match &response {
+            Ok(response) => response.status() == PROXY_LOGIN_REJECTED,
             Err(error) => error
                 .to_string()
                 .ends_with(&format!("it returned HTTP {PROXY_LOGIN_REJECTED}")),
         };
         if !is_refused {
-            return answer;
+            return response;
         }
         let mut route = (*self.route).clone();
         route.proxy = route.proxy.map(|proxy| Url {
-            login: Some(literal),
+            credentials: Some(literal),
             ..proxy
         });
         let mut literal = HttpClient::new(route)?;
-        let answer = Box::pin(literal.send(request)).await?;
-        if answer.status() != PROXY_LOGIN_REJECTED {
+        let response = Box::pin(literal.send(request)).await?;
+        if response.status() != PROXY_LOGIN_REJECTED {
             let warning = "the proxy accepts its credentials only without percent-decoding; write each % in them as %25";
             match tracing::dispatcher::has_been_set() {
                 true => tracing::warn!("{warning}"),
@@ -245,14 +247,14 @@ impl HttpClient {
             }
             *self = literal;
         }
-        Ok(answer)
+        Ok(response)
     }
 
     async fn send(&mut self, request: Request<Bytes>) -> Result<Response<Body>> {
         let mut request = self.prepare_request(request)?;
-        let within = self.route.limits.answer;
+        let within = self.route.limits.response;
         // An idle connection may have been closed. hyper then returns the request unsent.
-        let open = self.open.take().filter(SendRequest::is_ready);
+        let open = self.connection.take().filter(SendRequest::is_ready);
         let is_new = open.is_none();
         let mut open = match open {
             Some(open) => open,
@@ -263,9 +265,9 @@ impl HttpClient {
             let sent = sent
                 .map_err(|_| self.no_response_error(format!("no response within {} s", within.as_secs())))?;
             match sent {
-                Ok(answer) => {
-                    self.open = Some(open);
-                    return Ok(answer.map(|body| Body::new(body, self.route.limits)));
+                Ok(response) => {
+                    self.connection = Some(open);
+                    return Ok(response.map(|body| Body::new(body, self.route.limits)));
                 }
                 Err(mut error) => match error.take_message() {
                     Some(unsent) if !is_new => {
@@ -284,11 +286,11 @@ impl HttpClient {
 
     fn no_response_error(&self, why: String) -> HttpError {
         let server = self.route.url.authority();
-        HttpError::NoAnswer { server, why }
+        HttpError::NoResponse { server, why }
     }
 
-    /// Adds the route-specific parts: the path prefix, the `Host` header unless the caller set it, and what a proxy
-    /// requires.
+    /// Adds the path prefix, the `Host` header (unless the caller set it) and the proxy-specific parts to a
+    /// request.
     fn prepare_request(&self, request: Request<Bytes>) -> Result<Request<Full<Bytes>>> {
         let url = &self.route.url;
         let (mut head, body) = request.into_parts();
@@ -299,11 +301,11 @@ impl HttpClient {
             Some(_) => format!("http://{}{target}", url.host_header()),
             None => target,
         };
-        let wrong = || HttpError::NotUrl(target.clone());
+        let wrong = || HttpError::InvalidUrl(target.clone());
         head.uri = target.parse().map_err(|_| wrong())?;
         let host = HeaderValue::try_from(url.host_header()).map_err(|_| wrong())?;
         head.headers.entry(HOST).or_insert(host);
-        if let Some(login) = proxy.and_then(|proxy| proxy.login.as_ref()) {
+        if let Some(login) = proxy.and_then(|proxy| proxy.credentials.as_ref()) {
             let name = http::header::PROXY_AUTHORIZATION;
             head.headers.insert(name, login.basic_auth_header());
         }

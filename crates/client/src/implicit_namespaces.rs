@@ -15,7 +15,8 @@ const NAMESPACE_IDS_MAX: usize = 10_000;
 /// Maximum number of Nacos 3 clients whose services are queried, with one request each.
 const CLIENTS_MAX: usize = 20_000;
 
-/// Up to this number of clients, all are queried even if the counts indicate no other namespace.
+/// With at most this many Nacos clients, each is queried for its services even if the known namespaces
+/// account for all services.
 const FULL_SCAN_CLIENTS_MAX: usize = 500;
 
 /// Namespaces that contain configs or services but were never created.
@@ -23,8 +24,8 @@ const FULL_SCAN_CLIENTS_MAX: usize = 500;
 pub struct ImplicitNamespaces {
     /// IDs of the namespaces.
     pub ids: BTreeSet<String>,
-    /// Reason why the list may be incomplete.
-    pub gap: Option<String>,
+    /// Reason why the list of namespaces may be incomplete.
+    pub incomplete_reason: Option<String>,
 }
 
 /// Namespace IDs, with `public` for the default namespace.
@@ -49,7 +50,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
+    pub async fn find_implicit_namespaces(&mut self, created: &[Namespace]) -> Result<ImplicitNamespaces> {
         let mut ids = NamespaceIdSet(created.iter().map(|one| one.id.clone()).collect());
         let searches = if self.is_rnacos().await? {
             vec![self.collect_rnacos_namespaces(&mut ids).await]
@@ -57,19 +58,22 @@ impl Client {
             let of_configs = self.collect_config_namespaces(created, &mut ids).await;
             vec![of_configs, self.collect_service_namespaces(&mut ids).await]
         };
-        let mut gap = None;
+        let mut incomplete_reason = None;
         for error in searches.into_iter().filter_map(Result::err) {
             if let ClientError::Unreachable(_) = error {
                 return Err(error);
             }
-            gap = Some(error.to_string());
+            incomplete_reason = Some(error.to_string());
         }
         let mut ids = ids.0;
         for one in created {
             ids.remove(&one.id);
         }
         ids.remove("public");
-        Ok(ImplicitNamespaces { ids, gap })
+        Ok(ImplicitNamespaces {
+            ids,
+            incomplete_reason,
+        })
     }
 
     async fn collect_rnacos_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
@@ -83,16 +87,17 @@ impl Client {
         self.collect_namespaces_from_service_names(ids).await
     }
 
-    /// Nacos accepts `*` as the namespace of a search.
+    /// Finds the namespaces that contain configs. Nacos accepts `*` as the namespace of a search.
     async fn collect_config_namespaces(
         &mut self,
         created: &[Namespace],
         ids: &mut NamespaceIdSet,
     ) -> Result<()> {
         let page = |number, size| [("search", "blur"), ("pageNo", number), ("pageSize", size)];
-        let (_, total) = self.page_of_configs(("*", "", ""), &page("1", "1")).await?;
+        let (_, total) = self.fetch_config_page(("*", "", ""), &page("1", "1")).await?;
         let known: u64 = created.iter().map(|one| one.configs.parse().unwrap_or(0)).sum();
-        // Nacos counts with SQL's LIKE, for which `_` is any character. Such counts may include other namespaces.
+        // Nacos counts configs with SQL's LIKE, for which `_` is any character. Such counts may include other
+        // namespaces.
         if total == known && !created.iter().any(|one| one.id.contains('_')) {
             return Ok(());
         }
@@ -104,7 +109,7 @@ impl Client {
                 ("pageNo", &*number),
                 ("pageSize", CONFIG_SEARCH_PAGE_SIZE),
             ];
-            let (rows, _) = self.page_of_configs(("*", "", ""), &page).await?;
+            let (rows, _) = self.fetch_config_page(("*", "", ""), &page).await?;
             for row in &rows {
                 ids.add(&first_field_as_string(row, &["namespaceId", "tenant"]))?;
             }
@@ -117,7 +122,7 @@ impl Client {
     }
 
     async fn collect_service_namespaces(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
-        if self.is_old {
+        if self.is_v1_only {
             return self.collect_namespaces_from_service_names(ids).await;
         }
         // Nacos 3 reports registrations only per client.
@@ -126,7 +131,7 @@ impl Client {
             .await?;
         let clients = clients.as_ref().and_then(Value::as_array);
         let clients = clients.map(Vec::as_slice).unwrap_or_default();
-        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.has_no_other_services(ids).await? {
+        if clients.len() > FULL_SCAN_CLIENTS_MAX && self.covers_all_services(ids).await? {
             return Ok(());
         }
         for client in clients.iter().take(CLIENTS_MAX).filter_map(Value::as_str) {
@@ -149,7 +154,7 @@ impl Client {
     }
 
     /// Whether these namespaces account for all services that Nacos 3 counts. It updates the count every 15 s.
-    async fn has_no_other_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
+    async fn covers_all_services(&mut self, ids: &NamespaceIdSet) -> Result<bool> {
         let params = [("onlyStatus", "false")];
         let metrics = self
             .request_v3(Method::GET, "/v3/admin/ns/ops/metrics", &params)
@@ -161,14 +166,15 @@ impl Client {
         Ok(metrics.and_then(|metrics| metrics.get("serviceCount")?.as_u64()) == Some(known))
     }
 
-    /// Without a namespace, this route lists the services of all namespaces.
+    /// Finds the namespaces that contain services, through a route that lists service names across
+    /// namespaces.
     async fn collect_namespaces_from_service_names(&mut self, ids: &mut NamespaceIdSet) -> Result<()> {
-        let answer = self
+        let response = self
             .request_v1_json(Method::GET, "/v1/ns/service/names", &[])
             .await?;
         let all = ["services", "META-INF/services"]
             .iter()
-            .find_map(|name| answer.get(name)?.as_object());
+            .find_map(|name| response.get(name)?.as_object());
         for (id, names) in all.into_iter().flatten() {
             if names.as_array().is_some_and(|names| !names.is_empty()) {
                 ids.add(id)?;

@@ -6,8 +6,8 @@
 mod atomic_changes;
 mod attributes;
 mod configs;
-mod consumer;
-mod details;
+mod sdk_reads;
+mod gray_and_auth_lists;
 mod encrypted;
 mod error_responses;
 mod gray_versions;
@@ -18,14 +18,14 @@ pub mod http;
 mod implicit_namespaces;
 mod limits;
 mod listeners;
-mod lists;
+mod config_lists;
 mod namespaces;
 #[cfg(not(feature = "grpc"))]
 mod no_grpc;
 mod product;
 mod registry_sync;
 mod releases;
-mod resources;
+mod ai_resources;
 mod service_settings;
 mod services;
 mod transport;
@@ -39,8 +39,8 @@ use tokio::time::Instant;
 pub use self::atomic_changes::ConfigChange;
 pub use self::attributes::Attributes;
 pub use self::configs::{Condition, Config, NewConfig};
-pub use self::consumer::ConsumedConfig;
-pub use self::details::{AccessList, RemoteGrayVersion};
+pub use self::sdk_reads::SdkConfigRead;
+pub use self::gray_and_auth_lists::{AuthListKind, RemoteGrayVersion};
 pub use self::encrypted::is_cipher_data_id;
 pub use self::gray_versions::GrayReleaseTarget;
 pub use self::history::Version;
@@ -49,18 +49,18 @@ pub use self::http::TlsFiles;
 pub use self::implicit_namespaces::ImplicitNamespaces;
 pub use self::limits::{DATA_KEYS_UNSUPPORTED, Limits, ServerInfo};
 pub use self::listeners::{Listener, Listeners};
-pub use self::lists::ListedConfig;
+pub use self::config_lists::ListedConfig;
 pub use self::namespaces::Namespace;
 #[cfg(not(feature = "grpc"))]
 use self::no_grpc as grpc;
 pub use self::product::Product;
-pub use self::registry_sync::{AllServices, ConnectedApplication, FullInstance};
+pub use self::registry_sync::{NamespaceServices, ConnectedApplication, FullInstance};
 pub use self::releases::{ReleaseOptions, ReleaseResult, RevertedVersion, UndoResult, UndoTarget};
 pub use self::service_settings::{ClusterSettings, ServiceSettings};
 pub use self::services::{Address, Instance, Service, ServiceInstance};
 use self::transport::ApiRequest;
 pub use self::transport::{
-    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, nacos_url,
+    Credentials, HttpResponse, ReadConsistency, StreamedResponse, Transport, parse_nacos_url,
 };
 pub use self::watch_connection::{
     ChangeNotification, ConfigName, ConnectionModule, RequestSender, SYNC_CLIENT_VERSION, WatchConnection,
@@ -100,15 +100,15 @@ impl From<HttpError> for ClientError {
 }
 
 /// The error for a failure on a gRPC connection.
-fn grpc_connection_error(why: &dyn std::fmt::Display) -> ClientError {
-    ClientError::Unreachable(format!("gRPC connection failed: {why}"))
+fn grpc_connection_error(reason: &dyn std::fmt::Display) -> ClientError {
+    ClientError::Unreachable(format!("gRPC connection failed: {reason}"))
 }
 
 /// Result of a request.
 pub type Result<T> = std::result::Result<T, ClientError>;
 
 /// Identifies a config or a service: namespace, group, and Data ID or name.
-pub type Key<'a> = (&'a str, &'a str, &'a str);
+pub type ResourceKey<'a> = (&'a str, &'a str, &'a str);
 
 /// A client for one server. A clone shares the credentials but has its own connection, so clones can send requests
 /// concurrently.
@@ -116,9 +116,9 @@ pub type Key<'a> = (&'a str, &'a str, &'a str);
 pub struct Client {
     transport: Transport,
     /// Whether the server only supports API v1.
-    is_old: bool,
+    is_v1_only: bool,
     /// Whether the server has responded to an API v3 request.
-    is_modern: bool,
+    supports_v3: bool,
     /// Time and cause of the last failed gRPC connection for an encrypted config.
     grpc_failure: Option<(Instant, ClientError)>,
 }
@@ -128,8 +128,8 @@ impl Client {
     pub fn new(transport: Transport) -> Client {
         Client {
             transport,
-            is_old: false,
-            is_modern: false,
+            is_v1_only: false,
+            supports_v3: false,
             grpc_failure: None,
         }
     }
@@ -142,7 +142,7 @@ impl Client {
     /// Creates a client for a server that only supports API v1.
     pub fn new_v1_only(transport: Transport) -> Client {
         Client {
-            is_old: true,
+            is_v1_only: true,
             ..Client::new(transport)
         }
     }
@@ -158,7 +158,7 @@ impl Client {
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
         self.send_v3_request(ApiRequest {
-            verb: &verb,
+            method: &verb,
             path,
             params,
             headers: &[],
@@ -167,25 +167,25 @@ impl Client {
     }
 
     async fn send_v3_request(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let answer = self.fetch_v3_data(asked).await?;
-        if answer.is_none() && self.is_modern {
-            let why = format!(
+        let response = self.fetch_v3_data(asked).await?;
+        if response.is_none() && self.supports_v3 {
+            let reason = format!(
                 "the server does not support this operation: it has no endpoint {}",
                 asked.path
             );
-            return Err(ClientError::Refused(why));
+            return Err(ClientError::Refused(reason));
         }
-        self.is_old = answer.is_none();
-        Ok(answer)
+        self.is_v1_only = response.is_none();
+        Ok(response)
     }
 
     /// The data of an API v3 response. `None` if the server does not have the route.
     async fn fetch_v3_data(&mut self, asked: ApiRequest<'_>) -> Result<Option<Value>> {
-        let answer = self.transport.send_api_request(asked).await?;
-        self.parse_v3_data(&answer)
+        let response = self.transport.send_api_request(asked).await?;
+        self.parse_v3_data(&response)
             .map_err(|error| error_responses::explain_oversized_form(error, asked.params))
     }
 
@@ -199,11 +199,11 @@ impl Client {
         params: &[(&str, &str)],
         body: impl Into<Bytes>,
     ) -> Result<Value> {
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, params, "application/json", &body.into())
             .await?;
-        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
     }
 
     /// Uploads a file as the field `file` of a form.
@@ -216,7 +216,7 @@ impl Client {
         params: &[(&str, &str)],
         file: &[u8],
     ) -> Result<Value> {
-        // A zip file contains this line only by chance, in which case the server rejects the form.
+        // If the zip file happens to contain this boundary, the server rejects the form.
         const BOUNDARY: &str = "rnacos-7d1f6a52c08b4e93";
         let head = format!(
             "--{BOUNDARY}\r\nContent-Disposition: form-data; name=\"file\"; filename=\"file.zip\"\r\nContent-Type: \
@@ -225,30 +225,30 @@ impl Client {
         let tail = format!("\r\n--{BOUNDARY}--\r\n");
         let body = Bytes::from([head.as_bytes(), file, tail.as_bytes()].concat());
         let kind = format!("multipart/form-data; boundary={BOUNDARY}");
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, params, &kind, &body)
             .await?;
-        self.parse_v3_data(&answer)?.ok_or_else(unsupported_error)
+        self.parse_v3_data(&response)?.ok_or_else(unsupported_error)
     }
 
-    fn parse_v3_data(&mut self, answer: &HttpResponse) -> Result<Option<Value>> {
-        let mut body = serde_json::from_slice::<Value>(&answer.body).ok();
+    fn parse_v3_data(&mut self, response: &HttpResponse) -> Result<Option<Value>> {
+        let mut body = serde_json::from_slice::<Value>(&response.body).ok();
         let code = body
             .as_ref()
             .and_then(|body| body.get("code"))
             .and_then(Value::as_i64);
         let Some((body, code)) = body.as_mut().zip(code) else {
-            if answer.status.as_u16() == 404 {
+            if response.status.as_u16() == 404 {
                 return Ok(None);
             }
-            return Err(error_responses::error_from_response(answer));
+            return Err(error_responses::error_from_response(response));
         };
-        self.is_modern = true;
-        if answer.status.is_success() && code == 0 {
+        self.supports_v3 = true;
+        if response.status.is_success() && code == 0 {
             return Ok(Some(body.get_mut("data").map(Value::take).unwrap_or_default()));
         }
-        Err(error_responses::error_from_v3_code(answer, code, body))
+        Err(error_responses::error_from_v3_code(response, code, body))
     }
 
     /// Sends a request with API v1.
@@ -262,7 +262,7 @@ impl Client {
         params: &[(&str, &str)],
     ) -> Result<HttpResponse> {
         self.send_v1_request(ApiRequest {
-            verb: &verb,
+            method: &verb,
             path,
             params,
             headers: &[],
@@ -271,19 +271,19 @@ impl Client {
     }
 
     async fn send_v1_request(&mut self, asked: ApiRequest<'_>) -> Result<HttpResponse> {
-        let answer = self.transport.send_api_request(asked).await?;
-        if answer.status.is_success() {
-            return Ok(answer);
+        let response = self.transport.send_api_request(asked).await?;
+        if response.status.is_success() {
+            return Ok(response);
         }
         Err(error_responses::explain_oversized_form(
-            error_responses::error_from_response(&answer),
+            error_responses::error_from_response(&response),
             asked.params,
         ))
     }
 
     async fn request_v1_json(&mut self, verb: Method, path: &str, params: &[(&str, &str)]) -> Result<Value> {
-        let answer = self.request_v1(verb, path, params).await?;
-        serde_json::from_slice(&answer.body).map_err(|error| {
+        let response = self.request_v1(verb, path, params).await?;
+        serde_json::from_slice(&response.body).map_err(|error| {
             ClientError::Refused(format!("the response from {path} is not valid JSON: {error}"))
         })
     }
@@ -292,7 +292,7 @@ impl Client {
     ///
     /// # Errors
     /// The server is unhealthy or not ready, with the reason, or does not respond.
-    pub async fn health(&mut self, only_ready: bool) -> Result<()> {
+    pub async fn check_health(&mut self, only_ready: bool) -> Result<()> {
         let probe = [("probe", if only_ready { "pod" } else { "health" })];
         let well = self
             .request_v3(Method::GET, "/v3/admin/core/state/readiness", &probe)
@@ -308,11 +308,11 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn stream(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
+    pub async fn request_streamed(&mut self, path: &str, params: &[(&str, &str)]) -> Result<StreamedResponse> {
         let streamed = self.transport.stream(path, params).await?;
         match streamed {
             Ok(streamed) => Ok(streamed),
-            Err(answer) => Err(error_responses::error_from_response(&answer)),
+            Err(response) => Err(error_responses::error_from_response(&response)),
         }
     }
 
@@ -326,25 +326,25 @@ impl Client {
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Value> {
-        let answer = self.request_extension_if_supported(verb, path, params).await?;
-        answer.ok_or_else(unsupported_error)
+        let response = self.request_extension_if_supported(verb, path, params).await?;
+        response.ok_or_else(unsupported_error)
     }
 
     /// Sends an rnacos-specific request; `None` if the server does not support it. The server may still support the
     /// rest of API v3.
     async fn request_extension_if_supported(
         &mut self,
-        verb: Method,
+        method: Method,
         path: &str,
         params: &[(&str, &str)],
     ) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let verb = &verb;
+        let method = &method;
         let headers = &[];
         self.fetch_v3_data(ApiRequest {
-            verb,
+            method,
             path,
             params,
             headers,
@@ -356,15 +356,15 @@ impl Client {
     ///
     /// # Errors
     /// As [`Client::request_extension`].
-    pub async fn extension_list(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
+    pub async fn fetch_all_extension_pages(&mut self, path: &str, params: &[(&str, &str)]) -> Result<Vec<Value>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
             let page = [("pageNo", number.as_str()), ("pageSize", "500")];
-            let answer = self
+            let response = self
                 .request_extension(Method::GET, path, &[params, &page].concat())
                 .await?;
-            let (mut items, total) = page_rows_and_total(&answer);
+            let (mut items, total) = page_rows_and_total(&response);
             let is_last = items.is_empty();
             found.append(&mut items);
             if is_last || found.len() as u64 >= total {
@@ -389,7 +389,7 @@ impl ClientError {
     }
 }
 
-/// The value of the first of these fields that exists, as a string; empty if none exists.
+/// The value of the first of the given JSON fields that exists, as a string; empty if none exists.
 fn first_field_as_string(value: &Value, names: &[&str]) -> String {
     let found = names
         .iter()

@@ -1,4 +1,4 @@
-//! Namespaces.
+//! Lists, creates, updates and deletes namespaces.
 
 use http::Method;
 use serde::Serialize;
@@ -7,7 +7,7 @@ use serde_json::Value;
 use super::configs::require_true;
 use super::{Client, Result, first_field_as_string};
 
-/// A namespace.
+/// An entry in a server's namespace list.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Namespace {
@@ -27,16 +27,16 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn namespaces(&mut self) -> Result<Vec<Namespace>> {
-        let answer = match self
+        let response = match self
             .request_v3(Method::GET, "/v3/admin/core/namespace/list", &[])
             .await?
         {
-            Some(answer) => answer,
+            Some(response) => response,
             None => {
-                let answer = self
+                let response = self
                     .request_v1_json(Method::GET, "/v1/console/namespaces", &[])
                     .await?;
-                answer.get("data").cloned().unwrap_or_default()
+                response.get("data").cloned().unwrap_or_default()
             }
         };
         let namespace = |row: &Value| Namespace {
@@ -48,7 +48,7 @@ impl Client {
             description: first_field_as_string(row, &["namespaceDesc"]),
             configs: first_field_as_string(row, &["configCount"]),
         };
-        Ok(answer
+        Ok(response
             .as_array()
             .map(|rows| rows.iter().map(namespace).collect())
             .unwrap_or_default())
@@ -81,7 +81,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn rename_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn update_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let modern = [
             ("namespaceId", id),
             ("namespaceName", name),
@@ -109,7 +109,7 @@ impl Client {
     ///
     /// # Errors
     /// The namespace already exists, or the server rejects the request or does not respond.
-    pub async fn add_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
+    pub async fn create_namespace(&mut self, id: &str, name: &str, description: &str) -> Result<()> {
         let params = [
             ("customNamespaceId", id),
             ("namespaceId", id),

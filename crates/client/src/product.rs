@@ -2,7 +2,7 @@
 
 use super::{Client, Result};
 
-/// A kind of registry.
+/// The server product that the client is connected to.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Product {
     /// Nacos 1.
@@ -10,14 +10,15 @@ pub enum Product {
     /// Nacos 2 or later.
     #[default]
     Nacos,
-    /// r-nacos.
+    /// The original r-nacos server.
     RNacos,
-    /// rnacos.
+    /// This project's server, rnacos.
     Own,
 }
 
 impl Product {
-    /// Whether the product stores operator overrides separately from the registration of an instance.
+    /// Whether the product stores instance changes made by operators separately from the registration of an
+    /// instance.
     pub fn has_operator_overrides(self) -> bool {
         matches!(self, Product::Nacos | Product::Own)
     }
@@ -28,12 +29,12 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn product(&mut self) -> Result<Product> {
+    pub async fn detect_product(&mut self) -> Result<Product> {
         let version = self.server_version().await?;
         Ok(match version.split('.').next() {
             Some("0") => Product::Own,
             Some("1") => Product::Nacos1,
-            Some("") if self.is_old => Product::RNacos,
+            Some("") if self.is_v1_only => Product::RNacos,
             _ => Product::Nacos,
         })
     }

@@ -8,7 +8,7 @@ use futures_util::future::try_join_all;
 use http::Method;
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Product, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, ResourceKey, Product, Result, first_field_as_string, page_rows_and_total};
 
 /// Number of services per page. The response includes their instances.
 const SERVICES_PER_PAGE: usize = 200;
@@ -16,7 +16,7 @@ const SERVICES_PER_PAGE: usize = 200;
 const LIST_CONCURRENCY: usize = 8;
 /// Number of instances or subscribers per page.
 const ROWS_PER_PAGE: &str = "500";
-/// Client version prefix that identifies a cluster that syncs with a registry.
+/// Prefix of the client version that an rnacos cluster reports to the remote registry that it syncs with.
 pub(super) const SYNC_CLIENT_VERSION_PREFIX: &str = "rnacos-follow:";
 /// Response code for a heartbeat of an instance that the server does not know.
 const UNKNOWN_INSTANCE_CODE: i64 = 20_404;
@@ -24,9 +24,9 @@ const UNKNOWN_INSTANCE_CODE: i64 = 20_404;
 /// An instance with all its registration data.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct FullInstance {
-    /// Group of its service.
+    /// Group of the instance's service.
     pub group: String,
-    /// Name of its service.
+    /// Name of the instance's service.
     pub service: String,
     /// Cluster of the instance.
     pub cluster: String,
@@ -41,9 +41,9 @@ pub struct FullInstance {
     /// Whether the instance is enabled, that is, returned to clients.
     pub enabled: bool,
     /// Whether the instance is removed when its client disconnects. `None` if the list omits this; see
-    /// [`Client::is_ephemeral`].
+    /// [`Client::probe_service_ephemeral`].
     pub ephemeral: Option<bool>,
-    /// Whether the instance is registered in another registry that the server syncs with. Only rnacos reports this.
+    /// Whether the instance is mirrored from a remote registry. Only rnacos reports this.
     pub is_copy: bool,
     /// Metadata of the instance.
     pub metadata: BTreeMap<String, String>,
@@ -98,7 +98,7 @@ impl FullInstance {
 
 /// All services and instances registered in a namespace.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct AllServices {
+pub struct NamespaceServices {
     /// Group and name of each service, including those without instances.
     pub names: BTreeSet<(String, String)>,
     /// The instances of all services.
@@ -146,7 +146,8 @@ fn literal_regex(text: &str) -> String {
     escaped.collect()
 }
 
-/// Whether this client version identifies a cluster that syncs with a registry.
+/// Whether this client version belongs to an rnacos cluster that syncs with the server, not to an
+/// application.
 fn is_sync_client_version(version: &str) -> bool {
     version.starts_with(SYNC_CLIENT_VERSION_PREFIX)
 }
@@ -156,7 +157,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects a request or does not respond. Partial results are never returned.
-    pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<AllServices> {
+    pub async fn all_services(&mut self, namespace: &str, product: Product) -> Result<NamespaceServices> {
         self.services_matching_regex((namespace, "", ""), product).await
     }
 
@@ -166,7 +167,7 @@ impl Client {
     /// The server rejects the request or does not respond.
     pub async fn all_service_instances(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         product: Product,
     ) -> Result<Vec<FullInstance>> {
         let (namespace, group, service) = key;
@@ -209,9 +210,9 @@ impl Client {
     /// The services whose group and name match these regular expressions.
     async fn services_matching_regex(
         &mut self,
-        (namespace, group, service): Key<'_>,
+        (namespace, group, service): ResourceKey<'_>,
         product: Product,
-    ) -> Result<AllServices> {
+    ) -> Result<NamespaceServices> {
         let size = SERVICES_PER_PAGE.to_string();
         let (mut names, mut found, mut helpers) = (BTreeSet::new(), Vec::new(), Vec::new());
         // Nacos 1 counts the pages of this list from 0.
@@ -268,7 +269,7 @@ impl Client {
                 break;
             }
         }
-        Ok(AllServices {
+        Ok(NamespaceServices {
             names,
             instances: found,
         })
@@ -291,8 +292,8 @@ impl Client {
         Ok(found)
     }
 
-    /// Fallback for servers whose service lists do not include instances.
-    async fn instances_of_service(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<Value>> {
+    /// Fetches the instances of one service, for servers whose service lists do not include instances.
+    async fn instances_of_service(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<Value>> {
         let params = [
             ("namespaceId", namespace),
             ("groupName", group),
@@ -332,7 +333,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn is_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
+    pub async fn probe_service_ephemeral(&mut self, namespace: &str, one: &FullInstance) -> Result<Option<bool>> {
         let params = [
             ("namespaceId", namespace),
             ("serviceName", &one.grouped_service_name()),
@@ -357,7 +358,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn register_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::POST, "/v3/client/ns/instance", namespace, one)
+        self.send_instance_request(Method::POST, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
@@ -366,7 +367,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn deregister_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::DELETE, "/v3/client/ns/instance", namespace, one)
+        self.send_instance_request(Method::DELETE, "/v3/client/ns/instance", namespace, one)
             .await
     }
 
@@ -375,7 +376,7 @@ impl Client {
     /// # Errors
     /// The server rejects the request or does not respond.
     pub async fn update_registered_instance(&mut self, namespace: &str, one: &FullInstance) -> Result<()> {
-        self.send_instance(Method::PUT, "/v3/admin/ns/instance", namespace, one)
+        self.send_instance_request(Method::PUT, "/v3/admin/ns/instance", namespace, one)
             .await
     }
 
@@ -412,7 +413,7 @@ impl Client {
         Ok(())
     }
 
-    async fn send_instance(
+    async fn send_instance_request(
         &mut self,
         verb: Method,
         path: &str,
@@ -487,14 +488,14 @@ impl Client {
             ("clusterName", &one.cluster),
             ("ephemeral", "true"),
         ];
-        // With heartbeat data, a server registers an unknown instance as enabled. Without it, r-nacos registers the
-        // instance without metadata.
+        // If the heartbeat describes the instance, a server registers an unknown instance as enabled. Without
+        // that description, r-nacos registers the instance without metadata.
         let data = (one.enabled || product == Product::RNacos).then_some(("beat", beat.as_str()));
         let params = [&params[..], data.as_slice()].concat();
-        let answer = self
+        let response = self
             .request_v1_json(Method::PUT, "/v1/ns/instance/beat", &params)
             .await?;
-        Ok(answer.get("code").and_then(Value::as_i64) != Some(UNKNOWN_INSTANCE_CODE))
+        Ok(response.get("code").and_then(Value::as_i64) != Some(UNKNOWN_INSTANCE_CODE))
     }
 
     /// Address, name and SDK of the applications that are connected over gRPC to the responding node. Empty if the
@@ -536,7 +537,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn service_subscribers(&mut self, (namespace, group, name): Key<'_>) -> Result<Vec<String>> {
+    pub async fn service_subscribers(&mut self, (namespace, group, name): ResourceKey<'_>) -> Result<Vec<String>> {
         let page = [
             ("namespaceId", namespace),
             ("pageNo", "1"),
@@ -554,7 +555,7 @@ impl Client {
         if !found.is_empty() {
             return Ok(found);
         }
-        // r-nacos supports only this form. Nacos rejects it or finds no subscribers.
+        // r-nacos supports only this form of the request. Nacos rejects it or finds no subscribers.
         match self.request_v1_json(Method::GET, path, &apart).await {
             Ok(found) => Ok(parse_subscribers(&found)),
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => Err(error),

@@ -1,5 +1,5 @@
-//! Releases: changes that rnacos applies immediately, as a dry run, as a proposal, at a scheduled time or as an
-//! emergency release.
+//! Releases: sets of config changes that rnacos applies immediately, as a dry run, as a proposal, at a
+//! scheduled time or as an emergency release.
 
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 use super::atomic_changes::is_route_unsupported;
 use super::{Client, ClientError, ConfigChange, Result};
 
-/// How a release is applied. The default is immediately.
+/// How a release is applied. By default, it takes effect immediately.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ReleaseOptions {
     /// Whether the release is submitted for review.
@@ -18,7 +18,7 @@ pub struct ReleaseOptions {
     pub emergency: String,
     /// Whether the server only reports the result without applying the release.
     pub is_dry_run: bool,
-    /// ID of the release that this one continues.
+    /// ID of an earlier release to which these changes are added.
     pub part_of: Option<u64>,
 }
 
@@ -33,7 +33,7 @@ impl ReleaseOptions {
         self.becomes_proposal() || !self.emergency.is_empty()
     }
 
-    /// The same options as a dry run.
+    /// Returns a copy of the options with dry run enabled.
     #[must_use]
     pub fn dry_run(&self) -> ReleaseOptions {
         ReleaseOptions {
@@ -49,7 +49,7 @@ impl ReleaseOptions {
         fields.map(|(name, value)| (name, text(value))).collect()
     }
 
-    /// The fields that differ from the server's defaults.
+    /// The release options that differ from the server's defaults.
     fn non_default_fields(&self, reason: &str) -> Vec<(&'static str, Value)> {
         let all = [
             ("reason", json!(reason)),
@@ -72,30 +72,30 @@ pub struct ReleaseResult {
     pub is_dry_run: bool,
     /// ID of the release, if it has taken effect. Clusters below feature level 4 return none.
     pub release: Option<u64>,
-    /// Number of the proposal that was created for the release.
+    /// ID of the proposal that was created for the release.
     #[serde(alias = "id")]
     pub proposal: Option<u64>,
-    /// Numbers of additional proposals. Each prompt and skill needs its own.
+    /// IDs of additional proposals. Each prompt and skill needs its own proposal.
     pub more_proposals: Vec<u64>,
-    /// Non-fatal syntax errors, and problems that block the proposal.
+    /// Warnings about config syntax errors, and about problems that prevent publishing the proposal.
     pub warnings: Vec<String>,
 }
 
-/// The result of an undo.
+/// The result of reverting releases.
 #[derive(Clone, Debug, Deserialize)]
 pub struct UndoResult {
     /// IDs of the reverted releases.
     pub undoes: Vec<u64>,
-    /// The versions that the reverted releases changed.
+    /// The config versions that the reverted releases changed.
     pub changes: Vec<RevertedVersion>,
-    /// Number of steps in which clients receive the changes.
+    /// Number of Raft log entries that the revert takes. With more than one, it is not atomic.
     pub entries: usize,
     /// The new release that reverts the releases in `undoes`.
     #[serde(flatten)]
     pub released: ReleaseResult,
 }
 
-/// A config version affected by an undo.
+/// A config version affected by reverting a release.
 #[derive(Clone, Debug, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub struct RevertedVersion {
@@ -107,7 +107,8 @@ pub struct RevertedVersion {
     pub data_id: String,
     /// Name of the gray version; empty for the stable version.
     pub gray_name: String,
-    /// `create`, `change`, `remove`, `keep` if the version was changed since, or `final` if it cannot be restored.
+    /// What the revert does to the version: `create`, `change`, `remove`, `keep` (it was changed after the
+    /// release) or `final` (it cannot be restored).
     pub action: String,
 }
 
@@ -116,17 +117,17 @@ pub struct RevertedVersion {
 pub enum UndoTarget<'a> {
     /// The releases with these IDs.
     Ids(&'a [u64]),
-    /// The latest release with this reason.
+    /// The latest release whose `reason` (change message) equals this string.
     Reason(&'a str),
 }
 
 impl Client {
-    /// Applies all changes atomically. `None` if the server does not support releases, in which case nothing was
-    /// changed.
+    /// Applies config changes atomically as one release. `None` if the server does not support releases, in
+    /// which case nothing was changed.
     ///
     /// # Errors
     /// The server rejects the request, in which case nothing was changed, or does not respond.
-    pub async fn release(
+    pub async fn publish_release(
         &mut self,
         namespace: &str,
         changes: &[ConfigChange<'_>],
@@ -139,19 +140,19 @@ impl Client {
             change
         });
         let body = release_request_body("changes", changes.collect(), reason, route);
-        let mut answer = self.post_release(release_route_path(route), &body).await?;
-        if answer.is_none() && route.becomes_proposal() && !route.is_dry_run {
-            // Version 0.3 accepts proposals in the same format.
-            answer = self.post_release("/v3/console/rnacos/proposals", &body).await?;
+        let mut response = self.post_release(release_route_path(route), &body).await?;
+        if response.is_none() && route.becomes_proposal() && !route.is_dry_run {
+            // Fall back to the proposal route of rnacos 0.3, which accepts the same request body.
+            response = self.post_release("/v3/console/rnacos/proposals", &body).await?;
         }
-        answer.map(parse_release_response).transpose()
+        response.map(parse_release_response).transpose()
     }
 
     /// Reverts releases, in one namespace or in all. `None` if the server does not support releases.
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn undo(
+    pub async fn revert_releases(
         &mut self,
         namespace: Option<&str>,
         undo: UndoTarget<'_>,
@@ -162,34 +163,35 @@ impl Client {
             UndoTarget::Ids(ids) => json!({"namespaceId": namespace, "releases": ids}),
             UndoTarget::Reason(reason) => json!({"namespaceId": namespace, "reason": reason}),
         };
-        let answer = self
+        let response = self
             .post_release(
                 release_route_path(route),
                 &release_request_body("undo", undo, reason, route),
             )
             .await?;
-        answer
-            .filter(|answer| !answer.is_null())
+        response
+            .filter(|response| !response.is_null())
             .map(parse_release_response)
             .transpose()
     }
 
     async fn post_release(&mut self, path: &str, body: &bytes::Bytes) -> Result<Option<Value>> {
-        if self.is_old {
+        if self.is_v1_only {
             return Ok(None);
         }
-        let answer = self
+        let response = self
             .transport
             .request_with_body(path, &[], "application/json", body)
             .await?;
-        if is_route_unsupported(&answer) {
+        if is_route_unsupported(&response) {
             return Ok(None);
         }
-        self.parse_v3_data(&answer)
+        self.parse_v3_data(&response)
     }
 }
 
-/// The console path requires a login, even on a server whose admin API is open.
+/// Selects the console or admin route for releases. The console route requires a login even if the admin API
+/// is open.
 fn release_route_path(route: &ReleaseOptions) -> &'static str {
     match route.needs_login() {
         true => "/v3/console/rnacos/releases",
@@ -207,7 +209,7 @@ fn release_request_body(
     Value::from_iter(fields).to_string().into()
 }
 
-fn parse_release_response<Answer: serde::de::DeserializeOwned>(answer: Value) -> Result<Answer> {
-    serde_json::from_value(answer)
+fn parse_release_response<Answer: serde::de::DeserializeOwned>(response: Value) -> Result<Answer> {
+    serde_json::from_value(response)
         .map_err(|error| ClientError::Refused(format!("failed to parse the server's response: {error}")))
 }

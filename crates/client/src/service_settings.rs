@@ -1,4 +1,4 @@
-//! Operator settings of a service and its clusters.
+//! Settings of a service and its clusters, such as the protection threshold and health checks.
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use http::Method;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
 
-use super::{Client, ClientError, Key, Result, first_field_as_string};
+use super::{Client, ClientError, ResourceKey, Result, first_field_as_string};
 
 /// Settings of a service.
 #[derive(Clone, Debug, Default, PartialEq)]
@@ -15,7 +15,7 @@ pub struct ServiceSettings {
     pub ephemeral: Option<bool>,
     /// Protection threshold.
     pub protect_threshold: f64,
-    /// Metadata.
+    /// Key-value metadata of the service.
     pub metadata: BTreeMap<String, String>,
     /// The selector as JSON; empty for none.
     pub selector: String,
@@ -32,11 +32,11 @@ pub struct ServiceSettings {
 pub struct ClusterSettings {
     /// The health checker as JSON.
     pub checker: String,
-    /// Port for health checks, unless that of the instance is used.
+    /// Port for health checks; ignored if `use_instance_port` is set.
     pub check_port: u16,
     /// Whether health checks use the port of the instance.
     pub use_instance_port: bool,
-    /// Metadata.
+    /// Key-value metadata of the cluster.
     pub metadata: BTreeMap<String, String>,
 }
 
@@ -100,7 +100,8 @@ impl ServiceSettings {
 }
 
 impl ClusterSettings {
-    /// The checker in the form of [`ClusterSettings::checker`]: with all fields of its type, sorted by name.
+    /// Normalizes a health checker to the form of [`ClusterSettings::checker`]: with all fields of its type,
+    /// sorted by name.
     pub fn normalize_checker(checker: &Value) -> String {
         let mut fields = BTreeMap::new();
         let kind = first_field_as_string(checker, &["type"]).to_ascii_uppercase();
@@ -118,7 +119,7 @@ impl ClusterSettings {
         json!(fields).to_string()
     }
 
-    /// `TCP`, `HTTP`, `MYSQL` or `NONE`.
+    /// The health check type: `TCP`, `HTTP`, `MYSQL` or `NONE`.
     pub fn checker_type(&self) -> String {
         first_field_as_string(
             &serde_json::from_str(&self.checker).unwrap_or_default(),
@@ -127,7 +128,7 @@ impl ClusterSettings {
     }
 
     fn from_api_json(row: &Value) -> ClusterSettings {
-        // Nacos 1 returns both fields, with the value in the first.
+        // Nacos 1 returns two fields for the health check port, with the value in the first.
         let port = first_field_as_string(row, &["defCkport", "healthyCheckPort", "defaultCheckPort"]);
         ClusterSettings {
             checker: ClusterSettings::normalize_checker(&row["healthChecker"]),
@@ -161,7 +162,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn service_settings(&mut self, key: Key<'_>) -> Result<Option<ServiceSettings>> {
+    pub async fn service_settings(&mut self, key: ResourceKey<'_>) -> Result<Option<ServiceSettings>> {
         let params = super::services::service_params(key);
         let found = match self
             .request_v3(Method::GET, "/v3/admin/ns/service", &params)
@@ -178,8 +179,8 @@ impl Client {
         match found {
             Ok(found) => Ok(Some(ServiceSettings::from_api_json(&found))),
             Err(ClientError::NotFound(_)) => Ok(None),
-            // Nacos 1 responds with status 500.
-            Err(ClientError::Refused(why)) if why.ends_with("is not found!") => Ok(None),
+            // Nacos 1 reports an unknown service with status 500.
+            Err(ClientError::Refused(reason)) if reason.ends_with("is not found!") => Ok(None),
             Err(error) => Err(error),
         }
     }
@@ -188,7 +189,7 @@ impl Client {
     ///
     /// # Errors
     /// The server does not respond.
-    pub async fn is_ephemeral_service(&mut self, key: Key<'_>) -> Result<Option<bool>> {
+    pub async fn is_ephemeral_service(&mut self, key: ResourceKey<'_>) -> Result<Option<bool>> {
         match self
             .request_v1_json(
                 Method::GET,

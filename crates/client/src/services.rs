@@ -6,7 +6,7 @@ use http::Method;
 use serde::Serialize;
 use serde_json::Value;
 
-use super::{Client, ClientError, Key, Result, first_field_as_string, page_rows_and_total};
+use super::{Client, ClientError, ResourceKey, Result, first_field_as_string, page_rows_and_total};
 use domain::model::address;
 
 /// Maximum number of instances changed with one request.
@@ -15,7 +15,7 @@ const INSTANCES_PER_REQUEST: usize = 500;
 /// Number of rows per page.
 const SERVICE_LIST_PAGE_SIZE: &str = "500";
 
-/// A service in a list.
+/// An entry in a server's service list.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Service {
@@ -23,7 +23,7 @@ pub struct Service {
     pub group: String,
     /// Name of the service.
     pub name: String,
-    /// Number of its instances.
+    /// Number of instances of the service.
     pub instances: String,
     /// Number of healthy instances.
     pub healthy: String,
@@ -58,8 +58,7 @@ pub struct Instance {
     pub ephemeral: String,
     /// Metadata of the instance.
     pub metadata: Value,
-    /// Address of the remote registry where the instance is registered, if it is a synced copy. Only rnacos reports
-    /// this.
+    /// Address of the remote registry from which the instance is mirrored, if any. Only rnacos reports this.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub site: String,
 }
@@ -85,7 +84,7 @@ pub struct ServiceInstance {
     row: Value,
 }
 
-pub(super) fn service_params<'a>((namespace, group, name): Key<'a>) -> Vec<(&'static str, &'a str)> {
+pub(super) fn service_params<'a>((namespace, group, name): ResourceKey<'a>) -> Vec<(&'static str, &'a str)> {
     vec![
         ("namespaceId", namespace),
         ("groupName", group),
@@ -103,14 +102,14 @@ impl Client {
         // Nacos treats the pattern as a regular expression, in which `$` or `(` are not literals.
         let is_word = |character: char| character.is_alphanumeric() || "_-:.".contains(character);
         if pattern.chars().all(is_word) || self.is_rnacos().await? {
-            return self.listed_services(namespace, pattern).await;
+            return self.fetch_service_list(namespace, pattern).await;
         }
-        let mut found = self.listed_services(namespace, "").await?;
+        let mut found = self.fetch_service_list(namespace, "").await?;
         found.retain(|service| matches_wildcards(&service.name, pattern));
         Ok(found)
     }
 
-    async fn listed_services(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
+    async fn fetch_service_list(&mut self, namespace: &str, pattern: &str) -> Result<Vec<Service>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -121,17 +120,17 @@ impl Client {
             ];
             let wanted = vec![("serviceNameParam", pattern), ("ignoreCase", "true")];
             let modern = [page.to_vec(), wanted].concat();
-            let answer = match self
+            let response = match self
                 .request_v3(Method::GET, "/v3/admin/ns/service/list", &modern)
                 .await?
             {
-                Some(answer) => answer,
+                Some(response) => response,
                 None => {
                     self.request_v1_json(Method::GET, "/v1/ns/catalog/services", &modern)
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&answer);
+            let (items, total) = page_rows_and_total(&response);
             found.extend(items.iter().map(|row| Service {
                 group: first_field_as_string(row, &["groupName"]),
                 name: first_field_as_string(row, &["name"]),
@@ -150,13 +149,15 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn instances(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
-        let Some(clusters) = self.clusters(key).await? else {
+    pub async fn instances(&mut self, key: ResourceKey<'_>) -> Result<Vec<Instance>> {
+        let Some(clusters) = self.cluster_names(key).await? else {
             // r-nacos: this is the list for applications, which omits disabled instances.
-            let answer = self
+            let response = self
                 .request_v1_json(Method::GET, "/v1/ns/instance/list", &service_params(key))
                 .await?;
-            return Ok(instances(answer.get("hosts").cloned().unwrap_or_default()));
+            return Ok(parse_instances(
+                response.get("hosts").cloned().unwrap_or_default(),
+            ));
         };
         let mut found: Vec<Instance> = Vec::new();
         for cluster in clusters {
@@ -176,10 +177,10 @@ impl Client {
 
     /// Names of the clusters of a service. Nacos lists the instances of one cluster at a time. `None` if the server
     /// does not report them.
-    async fn clusters(&mut self, key: Key<'_>) -> Result<Option<Vec<String>>> {
+    async fn cluster_names(&mut self, key: ResourceKey<'_>) -> Result<Option<Vec<String>>> {
         match self.service_settings(key).await {
             Ok(Some(settings)) => Ok(Some(settings.cluster_names)),
-            Ok(None) | Err(ClientError::Refused(_)) if self.is_old => Ok(None),
+            Ok(None) | Err(ClientError::Refused(_)) if self.is_v1_only => Ok(None),
             Ok(None) => Ok(Some(Vec::new())),
             // During startup, a server knows the persistent instances before it knows all clusters. Without a cluster
             // name, rnacos lists all instances or reports why it cannot. Nacos 3 would list only the cluster DEFAULT.
@@ -191,7 +192,7 @@ impl Client {
         }
     }
 
-    async fn instances_in_cluster(&mut self, key: Key<'_>, cluster: &str) -> Result<Vec<Instance>> {
+    async fn instances_in_cluster(&mut self, key: ResourceKey<'_>, cluster: &str) -> Result<Vec<Instance>> {
         let mut found = Vec::new();
         for number in 1_u64.. {
             let number = number.to_string();
@@ -204,16 +205,16 @@ impl Client {
             let modern = self
                 .request_v3(Method::GET, "/v3/admin/ns/instance/list", &params)
                 .await?;
-            let answer = match modern {
+            let response = match modern {
                 // API v3 does not paginate this list.
-                Some(Value::Array(rows)) => return Ok(instances(Value::Array(rows))),
+                Some(Value::Array(rows)) => return Ok(parse_instances(Value::Array(rows))),
                 Some(page) => page,
                 None => {
                     self.request_v1_json(Method::GET, "/v1/ns/catalog/instances", &params)
                         .await?
                 }
             };
-            let (items, total) = page_rows_and_total(&answer);
+            let (items, total) = page_rows_and_total(&response);
             let is_last = items.is_empty();
             found.extend(items.iter().map(parse_instance));
             if is_last || found.len() as u64 >= total {
@@ -227,9 +228,9 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn register(
+    pub async fn register_persistent(
         &mut self,
-        key: Key<'_>,
+        key: ResourceKey<'_>,
         Address { ip, port }: Address<'_>,
         weight: &str,
         metadata: &str,
@@ -249,7 +250,7 @@ impl Client {
     ///
     /// # Errors
     /// The server rejects the request or does not respond.
-    pub async fn deregister(&mut self, key: Key<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
+    pub async fn deregister_persistent(&mut self, key: ResourceKey<'_>, Address { ip, port }: Address<'_>) -> Result<()> {
         let there = self.instances(key).await.unwrap_or_default();
         let there = there
             .iter()
@@ -307,7 +308,7 @@ impl Client {
                 first_field_as_string(row, &["port"]),
             ),
             is_enabled: is(row, "enabled"),
-            // Version 0.3 does not report this field.
+            // rnacos 0.3 does not report this field.
             is_taken_out: row["takenOut"].as_bool().unwrap_or(!is(row, "enabled")),
             is_healthy: is(row, "healthy"),
             others: row.get("others").and_then(Value::as_u64).unwrap_or_default(),
@@ -357,7 +358,7 @@ fn matches_wildcards(name: &str, pattern: &str) -> bool {
     rest.is_some()
 }
 
-fn instances(rows: Value) -> Vec<Instance> {
+fn parse_instances(rows: Value) -> Vec<Instance> {
     let rows = rows.as_array().cloned().unwrap_or_default();
     rows.iter().map(parse_instance).collect()
 }

@@ -18,17 +18,17 @@ use proto::nacos::remote::{
     Ack, ClientDetectionRequest, ClientDetectionResponse, ConnectResetRequest, ConnectionSetupRequest,
     HealthCheckRequest, ServerCheckRequest,
 };
-use proto::nacos::{Message, Payload, Response, SUCCESS, payload, request_payload};
+use proto::nacos::{Message, Payload, Response, SUCCESS, encode_payload, request_payload};
 use serde_json::json;
 use tokio::sync::mpsc;
 use tokio::task::JoinSet;
 
 use super::grpc::GrpcChannel;
-use super::{Client, ClientError, Instance, Key, Result, grpc_connection_error};
+use super::{Client, ClientError, Instance, ResourceKey, Result, grpc_connection_error};
 
-/// Client version that commands send to the server.
+/// Client version that CLI commands send to the server.
 const CLI_CLIENT_VERSION: &str = concat!("rnacos-cli:v", env!("CARGO_PKG_VERSION"));
-/// Client version of a cluster that syncs with the server.
+/// Client version that an rnacos cluster reports to the remote registry that it syncs with.
 pub const SYNC_CLIENT_VERSION: &str = concat!("rnacos-follow:v", env!("CARGO_PKG_VERSION"));
 /// Timeout for the server to register the connection after the setup request.
 const REGISTRATION_TIMEOUT: Duration = Duration::from_secs(5);
@@ -42,9 +42,9 @@ const QUEUED_MESSAGES_MAX: usize = 16;
 /// Purpose of a connection. Nacos accepts subscriptions only on a naming connection.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ConnectionModule {
-    /// Configs.
+    /// The connection listens to configs.
     Config,
-    /// Services.
+    /// The connection subscribes to services.
     Naming,
 }
 
@@ -75,10 +75,10 @@ pub struct ConfigName {
     pub data_id: String,
 }
 
-/// A registered connection.
+/// A gRPC connection that the server has registered and pushes notifications on.
 pub struct WatchConnection {
-    asker: RequestSender,
-    answers: mpsc::Sender<Bytes>,
+    sender: RequestSender,
+    acks: mpsc::Sender<Bytes>,
     pushes: mpsc::Receiver<Result<Payload>>,
     /// Runs the stream and the health checks. Aborted on drop.
     _task: JoinSet<()>,
@@ -87,7 +87,7 @@ pub struct WatchConnection {
 /// Sends requests on a registered connection. Requests can run concurrently.
 #[derive(Clone)]
 pub struct RequestSender {
-    calls: GrpcChannel,
+    channel: GrpcChannel,
     token: String,
 }
 
@@ -122,8 +122,8 @@ impl Client {
         program: &'static str,
         module: ConnectionModule,
     ) -> Result<WatchConnection> {
-        let (mut calls, token) = self.transport.connect_grpc().await?;
-        send_grpc_request(&mut calls, "", &ServerCheckRequest::default()).await?;
+        let (mut channel, token) = self.transport.connect_grpc().await?;
+        send_grpc_request(&mut channel, "", &ServerCheckRequest::default()).await?;
         let module = match module {
             ConnectionModule::Config => "config",
             ConnectionModule::Naming => "naming",
@@ -133,23 +133,24 @@ impl Client {
             labels: [("source".into(), "sdk".into()), ("module".into(), module.into())].into(),
             ..ConnectionSetupRequest::default()
         };
-        let (answers, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let first = answers.send(request_payload(&setup, &[], "")).await;
+        let (acks, waiting) = mpsc::channel(QUEUED_MESSAGES_MAX);
+        let first = acks.send(request_payload(&setup, &[], "")).await;
         first.map_err(|error| grpc_connection_error(&error))?;
         let (received, pushes) = mpsc::channel(QUEUED_MESSAGES_MAX);
-        let asker = RequestSender { calls, token };
-        let (mut task, checker) = (JoinSet::new(), asker.clone());
+        let sender = RequestSender { channel, token };
+        let (mut task, checker) = (JoinSet::new(), sender.clone());
         task.spawn(async move {
             let Err(ended) = tokio::select! {
-                ended = checker.calls.clone().stream(waiting, &received) => ended,
+                ended = checker.channel.clone().run_stream(waiting, &received) => ended,
                 ended = checker.run_health_checks() => ended,
             };
-            // If the receiver is gone, the reason is not needed.
+            // A send error means that the receiver was dropped and no longer needs the reason why the stream
+            // ended.
             drop(received.send(Err(ended)).await);
         });
         let mut listening = WatchConnection {
-            asker,
-            answers,
+            sender,
+            acks,
             pushes,
             _task: task,
         };
@@ -161,10 +162,10 @@ impl Client {
     ///
     /// # Errors
     /// The login failed.
-    pub async fn renew_login(&mut self, asker: &mut RequestSender) -> Result<()> {
+    pub async fn refresh_connection_token(&mut self, requester: &mut RequestSender) -> Result<()> {
         self.transport.token = None;
         self.transport.log_in().await?;
-        asker.token = self.transport.token.clone().unwrap_or_default();
+        requester.token = self.transport.token.clone().unwrap_or_default();
         Ok(())
     }
 }
@@ -173,7 +174,11 @@ impl WatchConnection {
     async fn wait_until_registered(&mut self) -> Result<()> {
         let mut cause = String::new();
         let known = async {
-            while let Err(error) = self.asker.send_grpc_request(&HealthCheckRequest::default()).await {
+            while let Err(error) = self
+                .sender
+                .send_grpc_request(&HealthCheckRequest::default())
+                .await
+            {
                 cause = format!(" ({error})");
                 tokio::time::sleep(REGISTRATION_POLL_INTERVAL).await;
             }
@@ -191,8 +196,8 @@ impl WatchConnection {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_config(&mut self, key: Key<'_>, md5: &str) -> Result<bool> {
-        let changed = self.asker.watch_configs(&[(key, md5)]).await?;
+    pub async fn watch_config(&mut self, key: ResourceKey<'_>, md5: &str) -> Result<bool> {
+        let changed = self.sender.watch_configs(&[(key, md5)]).await?;
         Ok(!changed.is_empty())
     }
 
@@ -200,20 +205,20 @@ impl WatchConnection {
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_service(&mut self, key: Key<'_>) -> Result<Vec<Instance>> {
-        self.asker.watch_service(key).await
+    pub async fn watch_service(&mut self, key: ResourceKey<'_>) -> Result<Vec<Instance>> {
+        self.sender.watch_service(key).await
     }
 
     /// Returns a handle for sending requests while the connection waits for notifications.
     pub fn request_sender(&self) -> RequestSender {
-        self.asker.clone()
+        self.sender.clone()
     }
 
     /// Waits for the next notification.
     ///
     /// # Errors
     /// The connection has ended, or the server asks the client to reconnect.
-    pub async fn next(&mut self) -> Result<ChangeNotification> {
+    pub async fn next_notification(&mut self) -> Result<ChangeNotification> {
         loop {
             let push = self.pushes.recv().await;
             let push = push.ok_or_else(|| grpc_connection_error(&"the stream was closed"))??;
@@ -261,20 +266,21 @@ impl WatchConnection {
 
     async fn acknowledge_push<'p, R: Response<'p> + Message>(&self, push: &'p Payload) -> Result<()> {
         let asked: Ack<'p> = push.read().map_err(|error| grpc_connection_error(&error))?;
-        let answer = payload(&R::ok().with_request_id(asked.request_id));
-        self.answers
-            .send(answer)
+        let response = encode_payload(&R::ok().with_request_id(asked.request_id));
+        self.acks
+            .send(response)
             .await
             .map_err(|error| grpc_connection_error(&error))
     }
 }
 
 impl RequestSender {
-    /// Listens to configs; see [`WatchConnection::watch_config`]. Returns those that already differ.
+    /// Listens to configs; see [`WatchConnection::watch_config`]. Returns the configs whose MD5 already
+    /// differs on the server.
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_configs(&mut self, configs: &[(Key<'_>, &str)]) -> Result<Vec<ConfigName>> {
+    pub async fn watch_configs(&mut self, configs: &[(ResourceKey<'_>, &str)]) -> Result<Vec<ConfigName>> {
         let asked = configs
             .iter()
             .map(|((namespace, group, data_id), md5)| ListenContext {
@@ -288,10 +294,10 @@ impl RequestSender {
             config_listen_contexts: asked.collect(),
             ..ConfigBatchListenRequest::default()
         };
-        let answer = self.send_grpc_request(&asked).await?;
-        let answer: ConfigChangeBatchListenResponse<'_> =
-            answer.read().map_err(|error| grpc_connection_error(&error))?;
-        let changed = answer.changed_configs.into_iter().map(|config| ConfigName {
+        let response = self.send_grpc_request(&asked).await?;
+        let response: ConfigChangeBatchListenResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
+        let changed = response.changed_configs.into_iter().map(|config| ConfigName {
             namespace: config.tenant.into_owned(),
             group: config.group.into_owned(),
             data_id: config.data_id.into_owned(),
@@ -299,11 +305,11 @@ impl RequestSender {
         Ok(changed.collect())
     }
 
-    /// See [`WatchConnection::watch_service`].
+    /// Subscribes to a service, like [`WatchConnection::watch_service`].
     ///
     /// # Errors
     /// The server rejects the request, or the connection fails.
-    pub async fn watch_service(&mut self, (namespace, group, service): Key<'_>) -> Result<Vec<Instance>> {
+    pub async fn watch_service(&mut self, (namespace, group, service): ResourceKey<'_>) -> Result<Vec<Instance>> {
         let asked = SubscribeServiceRequest {
             namespace: namespace.into(),
             group_name: group.into(),
@@ -311,10 +317,10 @@ impl RequestSender {
             subscribe: true,
             ..SubscribeServiceRequest::default()
         };
-        let answer = self.send_grpc_request(&asked).await?;
-        let answer: SubscribeServiceResponse<'_> =
-            answer.read().map_err(|error| grpc_connection_error(&error))?;
-        Ok(answer
+        let response = self.send_grpc_request(&asked).await?;
+        let response: SubscribeServiceResponse<'_> =
+            response.read().map_err(|error| grpc_connection_error(&error))?;
+        Ok(response
             .service_info
             .map(instances_from_service_info)
             .unwrap_or_default())
@@ -330,22 +336,22 @@ impl RequestSender {
     }
 
     pub(super) async fn send_grpc_request<M: Message>(&mut self, message: &M) -> Result<Payload> {
-        send_grpc_request(&mut self.calls, &self.token, message).await
+        send_grpc_request(&mut self.channel, &self.token, message).await
     }
 }
 
 /// Sends a request. A rejection is returned as an error.
 async fn send_grpc_request<M: Message>(calls: &mut GrpcChannel, token: &str, message: &M) -> Result<Payload> {
     let request = request_payload(message, &[("accessToken", token)], "");
-    let answer = calls.request(request).await?;
-    let ack: Ack<'_> = answer.read().map_err(|error| grpc_connection_error(&error))?;
+    let response = calls.request(request).await?;
+    let ack: Ack<'_> = response.read().map_err(|error| grpc_connection_error(&error))?;
     if ack.result_code == SUCCESS {
-        return Ok(answer);
+        return Ok(response);
     }
-    let why = ack.message.unwrap_or_default().into_owned();
+    let reason = ack.message.unwrap_or_default().into_owned();
     Err(match ack.error_code {
-        401 | 403 => ClientError::NotAllowed(why),
-        _ => ClientError::Refused(why),
+        401 | 403 => ClientError::NotAllowed(reason),
+        _ => ClientError::Refused(reason),
     })
 }
 

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use client::http::{AddressRule, HttpClient, HttpError, Route, Tls, TlsFiles, Url};
-use client::nacos_url;
+use client::parse_nacos_url;
 use http::Request;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncWrite, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
@@ -48,8 +48,8 @@ async fn serve_connection(socket: impl AsyncRead + AsyncWrite + Unpin, answer: i
     }
 }
 
-/// Starts a server that responds to each request with `answer`. Returns its address and its connection count.
-async fn start_test_server(answer: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
+/// Starts a server that responds to each request with `response`. Returns its address and its connection count.
+async fn start_test_server(response: fn(&str) -> String) -> (SocketAddr, Arc<AtomicUsize>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = listener.local_addr().expect("an address");
     let count = Arc::new(AtomicUsize::new(0));
@@ -57,27 +57,27 @@ async fn start_test_server(answer: fn(&str) -> String) -> (SocketAddr, Arc<Atomi
     tokio::task::spawn(async move {
         while let Ok((socket, _)) = listener.accept().await {
             counted.fetch_add(1, Relaxed);
-            tokio::task::spawn(serve_connection(socket, answer));
+            tokio::task::spawn(serve_connection(socket, response));
         }
     });
     (at, count)
 }
 
-fn route(at: SocketAddr) -> Route {
+fn direct_route(at: SocketAddr) -> Route {
     Route::direct(Url::parse(&format!("http://{at}/nacos/")).expect("a URL"))
 }
 
-fn get(path: &str) -> Request<Bytes> {
+fn get_request(path: &str) -> Request<Bytes> {
     Request::get(path).body(Bytes::new()).expect("a request")
 }
 
 #[tokio::test]
 async fn connection_is_reused_and_replaced_when_closed() {
     let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
-    let mut client = HttpClient::new(route(at)).expect("a client");
+    let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
             "hello"
         );
     }
@@ -85,10 +85,10 @@ async fn connection_is_reused_and_replaced_when_closed() {
 
     let (at, count) =
         start_test_server(|_| HELLO_RESPONSE.replace("\r\n\r\n", "\r\nconnection: gone\r\n\r\n")).await;
-    let mut client = HttpClient::new(route(at)).expect("a client");
+    let mut client = HttpClient::new(direct_route(at)).expect("a client");
     for _ in 0..20 {
         assert_eq!(
-            client.send_and_read(get("/v1")).await.expect("an answer").body(),
+            client.send_and_read(get_request("/v1")).await.expect("an answer").body(),
             "hello"
         );
         tokio::task::yield_now().await;
@@ -104,11 +104,11 @@ async fn prefix_and_host_are_added_and_redirects_not_followed() {
         "HTTP/1.1 302 Found\r\nlocation: http://169.254.169.254/\r\ncontent-length: 0\r\n\r\n".to_owned()
     })
     .await;
-    let answer = HttpClient::new(route(at))
+    let response = HttpClient::new(direct_route(at))
         .expect("a client")
-        .send_and_read(get("/v1?a=b"))
+        .send_and_read(get_request("/v1?a=b"))
         .await;
-    assert_eq!(answer.expect("an answer").status(), 302);
+    assert_eq!(response.expect("an answer").status(), 302);
 }
 
 #[tokio::test]
@@ -116,18 +116,21 @@ async fn forbidden_address_is_not_contacted() {
     let (at, count) = start_test_server(|_| HELLO_RESPONSE.to_owned()).await;
     let guarded = Route {
         rule: AddressRule::new(|address, _| !address.is_loopback()),
-        ..route(at)
+        ..direct_route(at)
     };
     let proxied = Route {
         proxy: Some(guarded.url.clone()),
         ..guarded.clone()
     };
     for route in [guarded, proxied] {
-        let refused = HttpClient::new(route)
+        let rejected = HttpClient::new(route)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
-        assert!(matches!(refused, Err(HttpError::Forbidden { .. })), "{refused:?}");
+        assert!(
+            matches!(rejected, Err(HttpError::Forbidden { .. })),
+            "{rejected:?}"
+        );
     }
     assert_eq!(count.load(Relaxed), 0);
 }
@@ -140,16 +143,16 @@ async fn timeout_and_body_size_limit_are_enforced() {
         _ => HELLO_RESPONSE.to_owned(),
     })
     .await;
-    let mut route = route(at);
-    route.limits.answer = Duration::from_millis(100);
+    let mut route = direct_route(at);
+    route.limits.response = Duration::from_millis(100);
     route.limits.body_bytes = 4;
     let mut client = HttpClient::new(route).expect("a client");
-    let large = client.send_and_read(get("/large")).await;
+    let large = client.send_and_read(get_request("/large")).await;
     assert_eq!(large.expect_err("too large"), HttpError::TooLarge(4));
-    let slow = client.send_and_read(get("/slow")).await;
+    let slow = client.send_and_read(get_request("/slow")).await;
     assert!(matches!(slow, Err(HttpError::Broken(_))), "{slow:?}");
-    let silent = client.send_and_read(get("/silent")).await;
-    assert!(matches!(silent, Err(HttpError::NoAnswer { .. })), "{silent:?}");
+    let silent = client.send_and_read(get_request("/silent")).await;
+    assert!(matches!(silent, Err(HttpError::NoResponse { .. })), "{silent:?}");
 }
 
 #[tokio::test]
@@ -168,13 +171,13 @@ async fn proxy_receives_absolute_url_and_credentials() {
     .await;
     let proxied = Route {
         proxy: Some(Url::parse(&format!("http://me:secret@{at}")).expect("a URL")),
-        ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
+        ..Route::direct(parse_nacos_url("http://nacos.test/nacos").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied)
+    let response = HttpClient::new(proxied)
         .expect("a client")
-        .send_and_read(get("/v1"))
+        .send_and_read(get_request("/v1"))
         .await;
-    assert_eq!(answer.expect("an answer").body(), "hello");
+    assert_eq!(response.expect("an answer").body(), "hello");
 }
 
 #[tokio::test]
@@ -191,13 +194,13 @@ async fn proxy_login_is_retried_without_decoding() {
     for (password, status) in [("%41", 200), ("%2541", 200), ("%42", 407)] {
         let proxied = Route {
             proxy: Some(Url::parse(&format!("http://me:{password}@{at}")).expect("a URL")),
-            ..Route::direct(nacos_url("http://nacos.test/nacos").expect("a URL"))
+            ..Route::direct(parse_nacos_url("http://nacos.test/nacos").expect("a URL"))
         };
-        let answer = HttpClient::new(proxied)
+        let response = HttpClient::new(proxied)
             .expect("a client")
-            .send_and_read(get("/v1"))
+            .send_and_read(get_request("/v1"))
             .await;
-        assert_eq!(answer.expect("an answer").status(), status, "{password}");
+        assert_eq!(response.expect("an answer").status(), status, "{password}");
     }
 }
 
@@ -214,7 +217,7 @@ fn echo_header_response(asked: &str, header: &str) -> String {
 }
 
 /// Accepts one TLS connection and responds to each request with its `Host` header.
-async fn tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
+async fn start_tls_server(certificate: rcgen::CertifiedKey<rcgen::KeyPair>) -> SocketAddr {
     let key = PrivateKeyDer::try_from(certificate.signing_key.serialize_der()).expect("a key");
     let config = ServerConfig::builder()
         .with_no_client_auth()
@@ -238,7 +241,7 @@ async fn tls_is_tunneled_through_proxy() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("ca.pem");
     std::fs::write(&file, certificate.cert.pem()).expect("a file");
-    let target = tls_server(certificate).await;
+    let target = start_tls_server(certificate).await;
     let proxy = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let at = proxy.local_addr().expect("an address");
     tokio::task::spawn(async move {
@@ -258,7 +261,7 @@ async fn tls_is_tunneled_through_proxy() {
         drop(tokio::io::copy_bidirectional(&mut socket, &mut target).await);
     });
     let files = TlsFiles {
-        authorities: Some(file),
+        ca_file: Some(file),
         ..TlsFiles::default()
     };
     let proxied = Route {
@@ -266,11 +269,11 @@ async fn tls_is_tunneled_through_proxy() {
         proxy: Some(Url::parse(&format!("http://{at}")).expect("a URL")),
         ..Route::direct(Url::parse("https://nacos.test").expect("a URL"))
     };
-    let answer = HttpClient::new(proxied)
+    let response = HttpClient::new(proxied)
         .expect("a client")
-        .send_and_read(get("/v1"))
+        .send_and_read(get_request("/v1"))
         .await;
-    assert_eq!(answer.expect("an answer").body(), "nacos.test");
+    assert_eq!(response.expect("an answer").body(), "nacos.test");
 }
 
 #[tokio::test]
@@ -283,14 +286,14 @@ async fn host_header_omits_default_port() {
         ("http://[fd00::1%eth0]:81", "[fd00::1]:81"),
     ] {
         let proxied = Route {
-            proxy: Some(route(at).url),
+            proxy: Some(direct_route(at).url),
             ..Route::direct(Url::parse(url).expect("a URL"))
         };
-        let answer = HttpClient::new(proxied)
+        let response = HttpClient::new(proxied)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
-        assert_eq!(answer.expect("an answer").body(), host);
+        assert_eq!(response.expect("an answer").body(), host);
     }
 }
 
@@ -313,7 +316,7 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
     let dir = tempfile::tempdir().expect("a folder");
     let file = dir.path().join("trusted.pem");
     let twin = self_signed_certificate("a", &[LOOPBACK], VALID_YEARS).cert.pem();
-    for (shown, is_in_file, refusal) in [
+    for (shown, is_in_file, rejection) in [
         (self_signed_certificate("a", &[LOOPBACK], VALID_YEARS), true, None),
         (self_signed_certificate(LOOPBACK, &[], VALID_YEARS), true, None),
         (
@@ -349,21 +352,21 @@ async fn pinned_certificate_is_checked_for_name_and_validity() {
         };
         std::fs::write(&file, trusted).expect("a file");
         let files = TlsFiles {
-            authorities: Some(file.clone()),
+            ca_file: Some(file.clone()),
             ..TlsFiles::default()
         };
-        let at = tls_server(shown).await;
+        let at = start_tls_server(shown).await;
         let secured = Route {
             tls: Some(Tls::new(&files).expect("a certificate")),
             ..Route::direct(Url::parse(&format!("https://{at}")).expect("a URL"))
         };
-        let answer = HttpClient::new(secured)
+        let response = HttpClient::new(secured)
             .expect("a client")
-            .send_and_read(get("/"))
+            .send_and_read(get_request("/"))
             .await;
-        match (answer, refusal) {
+        match (response, rejection) {
             (Ok(_), None) => {}
-            (Err(error), Some(why)) if error.to_string().contains(why) => {}
+            (Err(error), Some(reason)) if error.to_string().contains(reason) => {}
             other => panic!("{other:?}"),
         }
     }
@@ -378,13 +381,13 @@ fn only_nacos_urls_default_to_port_8848() {
         ("https://a.test", 443, 443),
         ("https://a.test:8848", 8848, 8848),
     ] {
-        assert_eq!(nacos_url(text).expect(text).port, of_nacos, "{text}");
+        assert_eq!(parse_nacos_url(text).expect(text).port, of_nacos, "{text}");
         assert_eq!(Url::parse(text).expect(text).port, of_others, "{text}");
     }
 }
 
 #[test]
-fn hosts_and_prefixes_stay_as_written() {
+fn url_parsing_preserves_host_and_path_prefix() {
     for (text, parsed) in [
         ("localhost:1", "http://localhost:1"),
         ("HTTPS://Nacos_1.test/", "https://Nacos_1.test:443"),
@@ -409,7 +412,7 @@ fn url_credentials_are_percent_decoded() {
         let url = Url::parse(&format!("http://{written}@a.test")).expect(written);
         let basic = format!("Basic {}", BASE64_STANDARD.encode(sent));
         assert_eq!(
-            url.login.expect("a login").basic_auth_header(),
+            url.credentials.expect("a login").basic_auth_header(),
             basic,
             "{written}"
         );

@@ -3,65 +3,66 @@
 //!
 //! | Module | Responsibility |
 //! |---|---|
-//! | `three_way` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
-//! | `base` | matching a stored sync base to a registry; also used by import and export |
+//! | `three_way_merge` | three-way comparison and conflict resolution for configs and persistent instances, including read-only mode |
+//! | `last_synced` | finding the last-synced state of a remote registry; also used by import and export |
 //! | `dubbo_mapping` | merging the lists in Dubbo's `dubbo_mapping` group |
 //! | `removals` | whether a removal is applied immediately, deferred, or requires confirmation by an operator |
 //! | `service` | comparison of one service, using the next four modules; `plan` defines its input and output |
-//! | `remote_copies` | creating and removing remote copies of local instances |
-//! | `local_copies` | creating and removing local copies of remote instances |
-//! | `persistent` | copying and removing persistent instances |
+//! | `remote_mirrors` | creating and removing remote mirrors of local instances |
+//! | `local_mirrors` | creating and removing local mirrors of remote instances |
+//! | `persistent_instances` | copying and removing persistent instances |
 //! | `instance_merge` | merging the weight, `enabled` flag and metadata of an instance that exists on both sides |
 //! | `consistency` | verifying that consumers get the same instances on both sides |
-//! | `new_names` | finding new names in a long list with few reads |
-//! | `pauses` | the delay between two comparisons |
-//! | `task` | the sync task and its records in the replicated state |
+//! | `new_name_search` | finding new names in a long list with few reads |
+//! | `poll_interval` | the delay between two comparisons |
+//! | `task` | the registry sync task and its replicated per-object state |
 //!
-//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *copy* is an
-//! ephemeral instance that the sync worker registers on one side for an application that is registered on the other. In
-//! *read-only* mode, the remote registry is another rnacos site and is never written to.
+//! In names, "here" and "ours" mean local (this cluster), and "there" and "theirs" mean remote. A *mirrored
+//! instance* (`copy` in names) is an ephemeral instance that the registry sync worker registers on one side
+//! for an application that is registered on the other. In *read-only* mode, the remote registry is another
+//! rnacos site and is never written to.
 //!
 //! This module reads no clock and does no I/O. The caller passes complete lists of both sides. Nothing is decided
 //! without a complete list, so an unresponsive server never causes a removal.
 
 mod address;
-mod base;
 mod consistency;
 mod dubbo_mapping;
 mod instance_merge;
-mod local_copies;
-mod new_names;
-mod pauses;
-mod persistent;
+mod local_mirrors;
+mod new_name_search;
+mod persistent_instances;
 mod plan;
-mod remote_copies;
+mod poll_interval;
+mod remote_mirrors;
 mod removals;
 mod service;
+mod last_synced;
 mod task;
-mod three_way;
+mod three_way_merge;
 
 pub use crate::naming::StoredInstance as Registered;
 pub use address::{
-    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, address_to_store,
+    AmbiguousAddress, CONFLICT_REASON_PREFIX, COPIED_REASON_PREFIX, normalize_registry_address,
     reason_without_credentials,
 };
-pub use base::{RegistryId, SyncBaseEntry, matching_registries};
 pub use consistency::{DifferenceTracker, describe_difference};
 pub use dubbo_mapping::{GROUP as MAPPING_GROUP, merge_application_lists};
-pub use new_names::NewNameSearch;
-pub use pauses::pause_after_comparison;
+pub use new_name_search::NewNameSearch;
 pub use plan::{
     InstanceOrigin, RemoteInstance, RemoteService, RemoteWrite, ServiceSyncSnapshot, SyncPlan, SyncRules,
     WriteOperation, WriteTarget, instance_md5,
 };
-pub use remote_copies::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
+pub use poll_interval::pause_after_comparison;
+pub use remote_mirrors::{HEARTBEAT_METADATA_KEYS, without_heartbeat_settings};
 pub use removals::{RemovalDecision, RemovalEffect, RemovalGuard};
 pub use service::ServiceSyncState;
+pub use last_synced::{RegistryId, LastSyncedEntry, matching_registries};
 pub use task::{
     SYNC_STRING_BYTES_MAX, SyncEdit, SyncEditRejection, SyncKey, SyncPhase, SyncProgressJson, SyncRecord,
     SyncTask,
 };
-pub use three_way::{BaseMd5s, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
+pub use three_way_merge::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, Side, SyncStep, compare, compare_read_only, is_conflict};
 
 #[cfg(test)]
 mod tests;

@@ -3,20 +3,20 @@
 //! Backups, copy operations, the audit log, webhooks and disk-full handling query this catalog instead of hard-coding
 //! kinds. Each property is an exhaustive `match`, so a new kind does not compile until all its properties are defined.
 
-mod action;
-mod copying;
+mod audit_action;
+mod copy_policy;
 pub mod document;
-mod manual;
-mod subject;
+mod markdown_tables;
+mod audit_subject;
 pub(crate) mod tables;
 
 use serde::{Deserialize, Serialize};
 use storage::Table;
 
-pub use action::Action;
-pub use copying::{CopyOperation, CopyPolicy, ObjectReferences};
-pub use manual::{kinds_markdown, limits_markdown};
-pub use subject::AuditSubject;
+pub use audit_action::Action;
+pub use copy_policy::{CopyOperation, CopyPolicy, ObjectReferences};
+pub use markdown_tables::{kinds_markdown, limits_markdown};
+pub use audit_subject::AuditSubject;
 
 use crate::access;
 use crate::ai::{agent, mcp, resource};
@@ -33,7 +33,7 @@ macro_rules! kinds {
         }
 
         impl StoredKind {
-            /// All kinds.
+            /// All object kinds.
             pub const ALL: &[StoredKind] = &[$(StoredKind::$kind,)*];
 
             /// Returns the plural display name.
@@ -49,7 +49,7 @@ macro_rules! kinds {
 kinds! {
     /// The members of the cluster and its feature level.
     Membership: "members and feature level",
-    /// Recent proposals of each node, used to deduplicate commands.
+    /// Recent Raft proposals of each node, used to deduplicate commands.
     Session: "node sessions",
     /// A namespace other than the default one.
     Namespace: "namespaces",
@@ -73,13 +73,13 @@ kinds! {
     Instance: "persistent instances",
     /// Operator overrides for an instance, such as its weight.
     Override: "instance settings",
-    /// A proposal with its contents.
+    /// A proposed change that awaits or has completed review, with its content.
     Proposal: "proposals",
     /// A rule that requires approvals.
     ApprovalRule: "approval rules",
     /// How a namespace handles syntax errors.
     SyntaxRule: "syntax rules",
-    /// The color of a namespace, and the keys that may differ from other environments.
+    /// The color of a namespace, and its environment-specific config keys.
     NamespaceSetting: "namespace settings",
     /// The quota of a namespace or group.
     Quota: "quotas",
@@ -105,18 +105,20 @@ kinds! {
     Audit: "audit log entries",
     /// A distributed lock.
     Lock: "locks",
-    /// The sync task, its sync records, and the copies of remote instances.
+    /// The registry sync task, its per-object sync state, and the instances mirrored from the remote
+    /// registry.
     Follow: "synced registries",
 }
 
-/// Where the rows of a kind are stored.
+/// Where the rows of an object kind are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum StorageLocation {
-    /// In these tables, unless another kind claims a row by its prefix.
+    /// The rows are in these tables, except for rows whose key prefix belongs to another object kind.
     Tables(&'static [Table]),
-    /// In these tables, under keys with this prefix.
+    /// The rows are in these tables, under keys with this prefix.
     Prefix(&'static [Table], &'static str),
-    /// As configs in these groups. Only the first group has exactly one config per object.
+    /// The objects are stored as configs in these groups. Only the first group has exactly one config per
+    /// object.
     Groups(&'static [&'static str]),
 }
 
@@ -125,31 +127,31 @@ pub enum StorageLocation {
 pub enum WriteAccess {
     /// Any user with a permission of this type for the object.
     Permitted(access::Kind),
-    /// Administrators.
+    /// Only administrators may change the objects.
     Administrator,
-    /// Only the server.
+    /// Only the server itself changes the objects.
     Server,
 }
 
-/// The backups that contain a kind.
+/// The backups that contain an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BackupInclusion {
-    /// All backups.
+    /// The data is included in every backup.
     All,
-    /// Only backups that include users, because the kind is personal data.
+    /// Only backups that include users, because the object kind is personal data.
     WithUsers,
-    /// No backups, because the kind is meaningful only in the cluster that wrote it.
+    /// No backups, because the object kind is meaningful only in the cluster that wrote it.
     None,
 }
 
-/// The part of a kind that a backup without secrets must omit.
+/// The part of an object kind that a backup without secrets must omit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum SecretPart {
+pub enum SecretRedaction {
     /// No part is omitted. Secrets that users put into config content or metadata are not considered.
     None,
-    /// The named part of each row.
+    /// Only the secret field that the string describes is omitted from each row.
     Part(&'static str),
-    /// All rows.
+    /// All rows are omitted.
     Whole,
 }
 
@@ -164,12 +166,13 @@ pub enum WebhookTopic {
     Administration,
 }
 
-/// Whether approval rules apply to a kind.
+/// Whether approval rules apply to an object kind.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ApprovalScope {
     /// Approval rules apply.
     Yes,
-    /// Only rules that explicitly name the group apply, because applications write this kind automatically.
+    /// Only rules that explicitly name the group apply, because applications write this object kind
+    /// automatically.
     IfNamed,
     /// Approval rules do not apply.
     No,
@@ -180,16 +183,16 @@ pub enum ApprovalScope {
 pub enum CountLimit {
     /// Limited only by disk space.
     Disk,
-    /// The number is fixed by the server, as the string describes. No request can increase it.
+    /// The server determines the count, and no request can increase it. The string describes the limit.
     Fixed(&'static str),
     /// Requests that exceed a maximum count are rejected.
     Count {
         /// The maximum count.
         max: usize,
         /// What is counted, such as `versions of one prompt`.
-        of: &'static str,
+        subject: &'static str,
         /// Advice for the user when the limit is reached.
-        way_out: &'static str,
+        advice: &'static str,
     },
 }
 
@@ -200,7 +203,7 @@ use StoredKind::{
 };
 
 impl StoredKind {
-    /// Returns where the rows of this kind are stored.
+    /// Returns where the rows of this object kind are stored.
     pub fn storage_location(self) -> StorageLocation {
         use StorageLocation::{Groups, Prefix, Tables};
         use tables as t;
@@ -210,7 +213,7 @@ impl StoredKind {
             Namespace => Tables(&[t::NAMESPACES]),
             Config => Tables(&[t::CONFIGS]),
             Variant => Tables(&[t::GRAY_VERSIONS]),
-            History => Tables(&[t::HISTORY_HEADS, t::HISTORY, t::HISTORY_DAYS]),
+            History => Tables(&[t::HISTORY_RANGES, t::HISTORY, t::HISTORY_DAYS]),
             McpServer => Groups(&[
                 mcp::MCP_SUMMARY_GROUP,
                 mcp::MCP_SERVER_GROUP,
@@ -237,13 +240,13 @@ impl StoredKind {
             Token => Tables(&[t::TOKENS]),
             LoginSetting => Tables(&[t::AUTH_SETTINGS]),
             SigningSecret => Prefix(&[t::AUTH_SETTINGS], "secret"),
-            Audit => Tables(&[t::AUDIT_HEAD, t::AUDIT]),
+            Audit => Tables(&[t::AUDIT_RANGE, t::AUDIT]),
             Lock => Tables(&[t::LOCKS]),
-            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::SYNCED_INSTANCES]),
+            Follow => Tables(&[t::SYNC_TASK, t::SYNC_RECORDS, t::MIRRORED_INSTANCES]),
         }
     }
 
-    /// Whether this kind is namespaced rather than cluster-scoped.
+    /// Whether this object kind is namespaced rather than cluster-scoped.
     pub fn is_namespaced(self) -> bool {
         match self {
             Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill | Service
@@ -253,8 +256,8 @@ impl StoredKind {
         }
     }
 
-    /// Returns who may change this kind; for a proposal, who may publish it. Changing the color of a namespace requires
-    /// an administrator.
+    /// Returns who may change this object kind; for a proposal, who may publish it. Changing the color of a
+    /// namespace requires an administrator.
     pub fn write_access(self) -> WriteAccess {
         match self {
             Config | Variant | Proposal | NamespaceSetting => WriteAccess::Permitted(access::Kind::Config),
@@ -267,7 +270,7 @@ impl StoredKind {
         }
     }
 
-    /// Returns the audit log actions that record changes to this kind.
+    /// Returns the audit log actions that record changes to this object kind.
     pub fn audit_actions(self) -> &'static [Action] {
         use Action as A;
         match self {
@@ -317,13 +320,13 @@ impl StoredKind {
                 A::FollowFinish,
             ],
             Audit => &[A::AuditLost],
-            // The server or applications write these kinds during normal operation.
+            // The server or applications write these object kinds during normal operation.
             Membership | Session | History | Instance | SigningSecret | Lock => &[],
         }
     }
 
-    /// Returns the webhook topic for changes to this kind; `None` if they are not audited.
-    pub fn topic(self) -> Option<WebhookTopic> {
+    /// Returns the webhook topic for changes to this object kind; `None` if they are not audited.
+    pub fn webhook_topic(self) -> Option<WebhookTopic> {
         match self {
             Config | Variant | McpServer | Agent => Some(WebhookTopic::Config),
             Proposal => Some(WebhookTopic::Proposal),
@@ -334,7 +337,7 @@ impl StoredKind {
         }
     }
 
-    /// Returns which backups contain this kind.
+    /// Returns which backups contain this object kind.
     pub fn backup_inclusion(self) -> BackupInclusion {
         match self {
             Membership | Namespace | Config | Variant | History | McpServer | Agent | Prompt | Skill
@@ -347,23 +350,23 @@ impl StoredKind {
         }
     }
 
-    /// Returns the part of this kind that a backup without secrets omits.
-    pub fn secret_part(self) -> SecretPart {
+    /// Returns the part of this object kind that a backup without secrets omits.
+    pub fn secret_redaction(self) -> SecretRedaction {
         match self {
             // A restored cluster would accept the tokens of the original. The URL of a chat webhook contains its token.
-            Token | SigningSecret | Webhook => SecretPart::Whole,
-            User => SecretPart::Part("password hash"),
-            Follow => SecretPart::Part("password"),
-            // Version 0.3 wrote the credentials into change reasons.
-            History | Audit => SecretPart::Part("credentials of a synced registry"),
+            Token | SigningSecret | Webhook => SecretRedaction::Whole,
+            User => SecretRedaction::Part("password hash"),
+            Follow => SecretRedaction::Part("password"),
+            // rnacos 0.3 wrote the credentials of a synced registry into change reasons.
+            History | Audit => SecretRedaction::Part("credentials of a synced registry"),
             Membership | Session | Namespace | Config | Variant | McpServer | Agent | Prompt | Skill
             | Service | Instance | Override | Proposal | ApprovalRule | SyntaxRule | NamespaceSetting
-            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretPart::None,
+            | Quota | Switch | ClientLimit | Role | Permission | LoginSetting | Lock => SecretRedaction::None,
         }
     }
 
-    /// Whether approval rules apply to this kind. For a namespace they apply to deleting it, and for a rule to relaxing
-    /// it.
+    /// Whether approval rules apply to this object kind. They also cover deleting a namespace and relaxing a
+    /// rule.
     pub fn approval_scope(self) -> ApprovalScope {
         match self {
             Namespace | Config | Variant | ApprovalRule => ApprovalScope::Yes,
@@ -389,13 +392,11 @@ impl StoredKind {
 
     /// Returns the limit on the number of objects of this kind.
     pub fn count_limit(self) -> CountLimit {
-        let count = |max, of, way_out| CountLimit::Count { max, of, way_out };
+        let count = |max, subject, advice| CountLimit::Count { max, subject, advice };
         match self {
             Config | McpServer | Agent | Service | Instance | Override => CountLimit::Disk,
             Membership | Session => CountLimit::Fixed("one per node"),
-            Switch | LoginSetting | SigningSecret => {
-                CountLimit::Fixed("one per name that the server supports")
-            }
+            Switch | LoginSetting | SigningSecret => CountLimit::Fixed("one value per supported setting"),
             SyntaxRule => count(
                 crate::syntax::PATTERNS_MAX,
                 "patterns per namespace",
@@ -404,13 +405,13 @@ impl StoredKind {
             NamespaceSetting => count(
                 crate::namespace::ENVIRONMENT_SPECIFIC_KEYS_MAX,
                 "config keys marked as environment-specific per namespace",
-                "remove one from the list",
+                "unmark an environment-specific config key",
             ),
             Follow => CountLimit::Fixed("one"),
             History => {
                 CountLimit::Fixed("`RNACOS_CONFIG_HISTORY_MAX` versions per config; the oldest is removed")
             }
-            Audit => CountLimit::Fixed("one million; the oldest is removed"),
+            Audit => CountLimit::Fixed("one million entries; the oldest entry is removed"),
             Namespace => count(crate::namespace::NAMESPACES_MAX, "namespaces", "delete one"),
             Variant => count(
                 crate::config::gray::GRAY_VERSIONS_MAX,
@@ -430,14 +431,18 @@ impl StoredKind {
             Proposal => count(
                 crate::proposal::OPEN_PROPOSALS_MAX,
                 "open proposals",
-                "publish, reject or withdraw one",
+                "publish, reject or withdraw a proposal",
             ),
             ApprovalRule => count(
                 crate::proposal::RULES_MAX,
                 "rules per namespace",
                 "combine rules with `*`",
             ),
-            Quota => count(document::QUOTAS_MAX, "quotas", "reset one to the default values"),
+            Quota => count(
+                document::QUOTAS_MAX,
+                "quotas",
+                "reset a quota to the default values",
+            ),
             Webhook => count(document::WEBHOOKS_MAX as usize, "webhooks", "delete one"),
             ClientLimit => count(
                 crate::overload::LIMITS_MAX as usize,
@@ -448,13 +453,13 @@ impl StoredKind {
             Lock => count(
                 crate::lock::LOCKS_MAX,
                 "locks",
-                "release one, or wait until a lease expires",
+                "release a lock, or wait until a lease expires",
             ),
         }
     }
 
-    /// Returns the kind of a row; `None` for a table unknown to this version. Rows of MCP servers and agents are
-    /// reported as configs; see [`StoredKind::from_config_group`].
+    /// Returns the object kind of a row; `None` for a table unknown to this version. Rows of MCP servers and
+    /// agents are reported as configs; see [`StoredKind::from_config_group`].
     pub fn from_row(table: Table, key: &[u8]) -> Option<StoredKind> {
         let mut owner = None;
         for &kind in StoredKind::ALL {
@@ -471,7 +476,7 @@ impl StoredKind {
         owner
     }
 
-    /// Returns the kind of the row with this name in the switches table.
+    /// Returns the object kind of the row with this name in the switches table.
     pub fn from_switch_name(name: &str) -> StoredKind {
         StoredKind::from_row(tables::SWITCHES, name.as_bytes()).unwrap_or(Switch)
     }
@@ -481,7 +486,7 @@ impl StoredKind {
         StoredKind::from_config_group(group) != Config
     }
 
-    /// The kind that the configs of this group belong to.
+    /// The object kind that the configs of this group belong to.
     pub fn from_config_group(group: &str) -> StoredKind {
         let has_group = |kind: &StoredKind| matches!(kind.storage_location(), StorageLocation::Groups(groups) if groups.contains(&group));
         StoredKind::ALL.iter().copied().find(has_group).unwrap_or(Config)

@@ -11,7 +11,7 @@
 use std::fmt;
 use std::sync::Arc;
 
-// These limits are part of the log format, as are those in `state.rs`.
+// These limits are part of the Raft log format, as are those in `state.rs`.
 
 /// Maximum number of locks that are held or waited for.
 pub const LOCKS_MAX: usize = 100_000;
@@ -32,14 +32,14 @@ pub enum Kind {
 }
 
 impl LockEdit {
-    /// The lock that a client's edit affects; `None` for lease expiry, which affects several.
+    /// The lock that a client's operation affects; `None` for lease expiry, which affects several.
     pub fn lock_key(&self) -> Option<&LockKey> {
         match self {
             LockEdit::Acquire { lock, .. }
             | LockEdit::Renew { lock, .. }
             | LockEdit::Release { lock, .. }
-            | LockEdit::Leave { lock, .. } => Some(lock),
-            LockEdit::End(_) => None,
+            | LockEdit::CancelWait { lock, .. } => Some(lock),
+            LockEdit::Expire(_) => None,
         }
     }
 }
@@ -127,75 +127,75 @@ pub struct LockRequester {
     pub connection: Box<str>,
 }
 
-/// A requested change.
+/// A requested operation on distributed locks.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LockEdit {
     /// Acquires the lock or waits for it.
     Acquire {
-        /// The lock.
+        /// Key of the lock to acquire.
         lock: LockKey,
-        /// The client.
-        asker: LockRequester,
+        /// The client that requests the lock.
+        requester: LockRequester,
         /// Duration of the lease, unless it is renewed.
         lease_ms: u64,
         /// Maximum time to wait; 0 to fail immediately.
         wait_ms: u64,
     },
-    /// Releases the lock once.
+    /// Releases the lock, or decrements the hold count of a reentrant lock.
     Release {
-        /// The lock.
+        /// Key of the lock to release.
         lock: LockKey,
-        /// The client.
+        /// Owner ID of the releasing client.
         owner: Box<str>,
     },
     /// Renews the lease.
     Renew {
-        /// The lock.
+        /// Key of the lock whose lease is renewed.
         lock: LockKey,
-        /// The client.
-        asker: LockRequester,
+        /// The client that renews the lease.
+        requester: LockRequester,
         /// Duration of the lease, counted from the renewal.
         lease_ms: u64,
     },
-    /// Stops waiting.
-    Leave {
-        /// The lock.
+    /// Removes a client from the wait queue.
+    CancelWait {
+        /// Key of the lock that the client is waiting for.
         lock: LockKey,
-        /// The client.
+        /// Owner ID of the waiting client.
         owner: Box<str>,
     },
-    /// Ends leases, waits and offers that have expired. Each is identified by the log index at which it began or was
-    /// last renewed.
-    End(Vec<(LockKey, u64)>),
+    /// Ends expired leases, queue waits, and offers of a free lock to the first waiter. Each is identified by
+    /// the log index at which it began or was last renewed.
+    Expire(Vec<(LockKey, u64)>),
 }
 
-/// Result of an edit.
+/// Result of a lock operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum LockOutcome {
     /// The client holds the lock.
     Held {
-        /// How many times the client has acquired it.
+        /// How many times the client has acquired the lock.
         count: u32,
         /// Fencing token; see [`Holder::token`].
         token: u64,
     },
     /// The client waits for the lock.
     Waiting {
-        /// Number of clients ahead of it in the queue.
+        /// Number of clients ahead of this client in the queue.
         position: u32,
     },
-    /// The lock was released once.
+    /// The hold count was decremented.
     Released {
-        /// How many times the client still holds it; 0 if it no longer does.
+        /// The remaining hold count; 0 if the client no longer holds the lock.
         count: u32,
     },
-    /// The edit was applied.
+    /// The lock operation was applied.
     Done,
-    /// The edit was rejected and nothing changed.
+    /// The lock operation was rejected and nothing changed.
     Refused(LockRejection),
 }
 
-/// Reason why an edit is rejected.
+/// Reason why a lock operation is rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum LockRejection {
     /// Another client holds the lock or is the next to get it.
@@ -219,20 +219,24 @@ impl Lock {
     pub fn acquire(
         &mut self,
         kind: Kind,
-        asker: LockRequester,
+        requester: LockRequester,
         lease_ms: u64,
         wait_ms: u64,
         index: u64,
     ) -> LockOutcome {
-        let place = self.waiters.iter().position(|waiter| waiter.owner == asker.owner);
+        let place = self
+            .waiters
+            .iter()
+            .position(|waiter| waiter.owner == requester.owner);
         if let Some(holder) = &mut self.holder {
-            if holder.owner == asker.owner {
+            if holder.owner == requester.owner {
                 if kind != Kind::Reentrant {
-                    // If the holder waited for the lock, it would wait for itself.
+                    // Do not enqueue the current holder, because it would deadlock.
                     return LockOutcome::Refused(LockRejection::Taken);
                 }
                 holder.count = holder.count.saturating_add(1);
-                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+                (holder.connection, holder.lease_ms, holder.renewed) =
+                    (requester.connection, lease_ms, index);
                 return LockOutcome::Held {
                     count: holder.count,
                     token: holder.token,
@@ -244,8 +248,8 @@ impl Lock {
             }
             self.offered = 0;
             self.holder = Some(Holder {
-                owner: asker.owner,
-                connection: asker.connection,
+                owner: requester.owner,
+                connection: requester.connection,
                 count: 1,
                 lease_ms,
                 token: index,
@@ -256,23 +260,23 @@ impl Lock {
                 token: index,
             };
         }
-        self.enqueue_waiter(place, asker, wait_ms, index)
+        self.enqueue_waiter(place, requester, wait_ms, index)
     }
 
     fn enqueue_waiter(
         &mut self,
         place: Option<usize>,
-        asker: LockRequester,
+        requester: LockRequester,
         wait_ms: u64,
         index: u64,
     ) -> LockOutcome {
         if wait_ms == 0 {
-            self.cancel_wait(&asker.owner, index);
+            self.cancel_wait(&requester.owner, index);
             return LockOutcome::Refused(LockRejection::Taken);
         }
         let waiter = Waiter {
-            owner: asker.owner,
-            connection: asker.connection,
+            owner: requester.owner,
+            connection: requester.connection,
             wait_ms,
             since: index,
         };
@@ -292,7 +296,7 @@ impl Lock {
         }
     }
 
-    /// Releases the lock once ([`LockEdit::Release`]).
+    /// Decrements the hold count, and releases the lock at 0 ([`LockEdit::Release`]).
     pub fn release(&mut self, kind: Kind, owner: &str, index: u64) -> LockOutcome {
         let Some(holder) = self
             .holder
@@ -310,24 +314,25 @@ impl Lock {
     }
 
     /// Renews the holder's lease ([`LockEdit::Renew`]).
-    pub fn renew(&mut self, asker: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
+    pub fn renew(&mut self, requester: LockRequester, lease_ms: u64, index: u64) -> LockOutcome {
         match &mut self.holder {
-            Some(holder) if holder.owner == asker.owner => {
-                (holder.connection, holder.lease_ms, holder.renewed) = (asker.connection, lease_ms, index);
+            Some(holder) if holder.owner == requester.owner => {
+                (holder.connection, holder.lease_ms, holder.renewed) =
+                    (requester.connection, lease_ms, index);
                 LockOutcome::Done
             }
             _ => LockOutcome::Refused(LockRejection::NotHeld),
         }
     }
 
-    /// Removes a client from the wait queue ([`LockEdit::Leave`]).
+    /// Removes a client from the wait queue ([`LockEdit::CancelWait`]).
     pub fn cancel_wait(&mut self, owner: &str, index: u64) {
         if let Some(place) = self.waiters.iter().position(|waiter| *waiter.owner == *owner) {
             self.remove_waiter(place, index);
         }
     }
 
-    /// Ends the expired lease, wait or offer that began at the log index `since` ([`LockEdit::End`]).
+    /// Ends the expired lease, wait or offer that began at the log index `since` ([`LockEdit::Expire`]).
     pub fn expire(&mut self, since: u64, index: u64) {
         if self.holder.as_ref().is_some_and(|holder| holder.renewed == since) {
             self.clear_holder(index);

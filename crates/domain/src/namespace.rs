@@ -10,8 +10,8 @@ use serde::{Deserialize, Serialize};
 
 use crate::model::NamespaceId;
 
-/// Maximum number of namespaces besides the default one; every list contains all of them. The results of commands
-/// depend on this limit, so it can only change with a new feature level (`state/tests/limits.rs`).
+/// Maximum number of namespaces besides the default one. Namespace lists are not paginated. The results of
+/// commands depend on this limit, so it can only change with a new feature level (`state/tests/limits.rs`).
 pub const NAMESPACES_MAX: usize = 10_000;
 
 /// Maximum number of configs in a namespace according to Nacos, which shows this number but does not enforce it.
@@ -22,9 +22,9 @@ pub const NOMINAL_CONFIG_QUOTA: u32 = 200;
 pub struct Namespace {
     /// Display name.
     pub name: String,
-    /// Free text, empty for none.
+    /// Description of the namespace; may be empty.
     pub description: String,
-    /// Log index of its creation, which determines the order in lists.
+    /// Log index at which the namespace was created. It determines the order in lists.
     pub created_index: u64,
     /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
@@ -32,16 +32,16 @@ pub struct Namespace {
     pub modified_ms: i64,
 }
 
-/// Requested data of a namespace.
+/// The fields of a request to create or update a namespace.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NamespaceData {
     /// ID of the namespace.
     pub id: NamespaceId,
     /// Display name.
     pub name: String,
-    /// Free text.
+    /// Description of the namespace; may be empty.
     pub description: String,
-    /// Time on the proposer's clock, as Unix time in milliseconds.
+    /// Time on the proposing node's clock, as Unix time in milliseconds.
     pub now_ms: i64,
 }
 
@@ -69,9 +69,9 @@ pub struct Summary {
     pub id: NamespaceId,
     /// Display name; `public` for the default namespace.
     pub name: String,
-    /// Free text, empty for none.
+    /// Description of the namespace; may be empty.
     pub description: String,
-    /// Number of configs in it.
+    /// Number of configs in the namespace.
     pub config_count: usize,
     /// The nominal config quota that Nacos displays; see [`NOMINAL_CONFIG_QUOTA`].
     pub quota: u32,
@@ -99,12 +99,12 @@ impl Namespaces {
         self.0.len()
     }
 
-    /// Returns whether there are none besides the default one.
+    /// Returns whether only the default namespace exists.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// The item for a list. Also works for the default namespace.
+    /// Returns the list item for a namespace, including the default one.
     pub fn summary(&self, id: &NamespaceId, config_count: usize) -> Option<Summary> {
         if id.is_default() {
             return Some(Summary {
@@ -128,21 +128,21 @@ impl Namespaces {
 
     /// IDs in list order: the default namespace first, then by creation time.
     pub fn ordered_ids(&self) -> Vec<NamespaceId> {
-        let mut made: Vec<_> = self
+        let mut created: Vec<_> = self
             .0
             .iter()
             .map(|(id, namespace)| (namespace.created_index, id.clone()))
             .collect();
-        made.sort();
+        created.sort();
         std::iter::once(NamespaceId::default())
-            .chain(made.into_iter().map(|(_, id)| id))
+            .chain(created.into_iter().map(|(_, id)| id))
             .collect()
     }
 
     /// Creates a namespace.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn create(&mut self, wanted: &NamespaceData, index: u64) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -166,7 +166,7 @@ impl Namespaces {
     /// Changes the name and description of a namespace.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn update(&mut self, wanted: &NamespaceData) -> Result<&Namespace, NamespaceError> {
         if wanted.id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -181,7 +181,7 @@ impl Namespaces {
     /// Deletes a namespace; configs and services in it remain.
     ///
     /// # Errors
-    /// The request is rejected and nothing changes.
+    /// See [`NamespaceError`]; nothing is changed.
     pub fn delete(&mut self, id: &NamespaceId) -> Result<(), NamespaceError> {
         if id.is_default() {
             return Err(NamespaceError::BuiltIn);
@@ -205,13 +205,13 @@ pub const ENVIRONMENT_SPECIFIC_KEYS_MAX: usize = 200;
 pub enum Colour {
     /// Typically used for production.
     Red,
-    /// Orange.
+    /// Marks the namespace orange in the console.
     Orange,
-    /// Green.
+    /// Marks the namespace green in the console.
     Green,
-    /// Blue.
+    /// Marks the namespace blue in the console.
     Blue,
-    /// Purple.
+    /// Marks the namespace purple in the console.
     Purple,
 }
 

@@ -3,9 +3,9 @@
 //! - [`Instance`] is what a client registers. [`Record`] is what one node reports about an instance.
 //! - Each node changes only its own records, so two nodes never change the same one. The [`Origin`] of a record is the
 //!   node that wrote it, plus a boot number that increases with each start of that node's registry.
-//! - If several nodes report the same instance, readers see the record with the highest [`Stamp`]. A stamp is the
-//!   logical timestamp of the client's operation. Nodes exchange their clock values and advance to the highest one, so
-//!   stamps from different nodes are comparable.
+//! - If several nodes report the same instance, readers see the record with the highest [`Timestamp`]. A
+//!   timestamp is the logical time of the client's operation. Nodes exchange their clock values and advance
+//!   to the highest one, so timestamps from different nodes are comparable.
 //! - Each node numbers its changes ([`Revision`]). A peer acknowledges the last revision it received and is sent the
 //!   later changes ([`Batch`]). Nodes also compare digests of buckets of services. If a digest differs, the peer is
 //!   sent all records of that bucket ([`BucketPage`]).
@@ -17,7 +17,7 @@
 //! test can simulate many nodes in one loop.
 
 mod bucket;
-pub(crate) mod bugs;
+pub(crate) mod injected_bugs;
 mod changes;
 mod checker;
 mod cross_cluster;
@@ -26,22 +26,22 @@ mod expiry;
 mod grpc_deregister;
 mod health;
 mod instance;
+mod local_record_keys;
+mod local_records;
 mod memory;
-mod overlay;
-mod own;
-mod own_keys;
+mod operator_settings;
 mod publishers;
-mod reconnecting;
+mod reconnecting_clients;
 mod record;
 mod registry;
 mod replica;
-mod replicated;
+mod replicated_state;
 mod service;
 mod service_table;
-mod stamp;
-mod synced;
+mod timestamp;
+mod mirrored_instances;
+mod timer_wheel;
 mod view;
-mod wheel;
 
 pub use bucket::{BucketPage, PAGE_RECORDS_MAX};
 pub use changes::{BUCKET_COUNT, Digest, bucket_index};
@@ -53,19 +53,19 @@ pub use health::HealthDetails;
 pub use instance::{
     DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, HEARTBEAT_TIMEOUT_MS, Instance, Metadata, preserved,
 };
-pub use overlay::{
+pub use operator_settings::{
     ClusterMetadata, InstanceOverride, MetadataPatch, OperatorSettings, OverridePatch, ServiceMetadata,
 };
 pub use publishers::Publisher;
-pub use record::{Body, Origin, Owner, Record, RecordKey, Revision};
+pub use record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 pub use registry::{HeartbeatResult, InstanceKindMismatch, Kind, Registration, Registry, RegistryEvent};
-pub use replica::{Batch, BatchRejected, Delta, DropProgress};
-pub use replicated::{ReplicatedNamingValue, ServiceRejection};
+pub use replica::{Batch, BatchRejected, Delta, ReplicaRemovalProgress};
+pub use replicated_state::{ReplicatedNamingValue, ServiceRejection};
 pub use service::{InstanceView, StoredInstance};
-pub use stamp::{Clocks, LogicalTimes, Stamp, StampClock};
-pub use synced::LocalInstances;
+pub use timestamp::{Clocks, LogicalTimes, Timestamp, TimestampClock};
+pub use mirrored_instances::LocalInstances;
 #[cfg(test)]
-pub(crate) use synced::merge_with_synced_instance;
+pub(crate) use mirrored_instances::merge_with_mirrored_instance;
 pub use view::{Filter, ServiceCounts, ServiceSnapshot, View};
 
 #[cfg(test)]

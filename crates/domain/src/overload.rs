@@ -29,18 +29,18 @@ use rate_limiter::GcraLimiter;
 
 /// Maximum time that a request is delayed. SDKs time out after 3 s.
 pub const WAIT_MAX: Duration = Duration::from_secs(2);
-/// Cost of a write. A read costs 1.
+/// Rate-limiting cost of a write request. A read costs 1.
 pub const WRITE_COST: u32 = 5;
-/// Each full block of this size in a response costs as much as a read.
+/// A response is charged one cost unit (one read) for each full block of this many bytes.
 pub const RESPONSE_BYTES_PER_COST_UNIT: usize = 64 << 10;
 
-/// Burst allowance of a limit: the requests allowed for this duration may pass without delay.
+/// Burst allowance of a client limit: the requests allowed for this duration may pass without delay.
 const LIMIT_BURST: Duration = Duration::from_secs(10);
 /// Maximum number of clients tracked for fair-share quotas, and separately for limits. Additional clients are not
 /// delayed until an entry is free.
 const CLIENTS_MAX: usize = 32_768;
 
-/// The unit to which a quota applies.
+/// Identifies a client for rate limiting.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Client {
     /// IP address of the client.
@@ -66,9 +66,9 @@ pub struct Request<'a> {
 /// Reason why a request does not start immediately.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ThrottleReason {
-    /// The node is under pressure, and the client has used up its quota.
+    /// The node is overloaded, and the client has used up its quota.
     Pressure,
-    /// The request exceeds the limit with this number.
+    /// The request exceeds the client limit with this ID.
     Limit(u32),
 }
 
@@ -85,58 +85,58 @@ impl fmt::Display for ThrottleReason {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum AdmissionDecision {
     /// The request starts immediately.
-    Go,
-    /// The request starts immediately, but exceeds the observe-only limit with this number.
+    Admit,
+    /// The request starts immediately, but exceeds the observe-only limit with this ID.
     Observed(u32),
     /// The request starts after this delay, which is at most [`WAIT_MAX`].
     Wait(Duration, ThrottleReason),
     /// The delay would be too long. The request is rejected, and its client is not charged.
-    Refuse(ThrottleReason),
+    Reject(ThrottleReason),
 }
 
 /// The quotas and limits of one node. All times are monotonic, relative to an arbitrary fixed instant.
 #[derive(Debug, Default)]
 pub struct AdmissionController {
-    shares: FairShareThrottle,
-    /// The limits with their numbers and parsed addresses.
+    fair_share: FairShareThrottle,
+    /// The client limits with their IDs and parsed addresses.
     limits: Vec<(u32, Option<Subnet>, Limit)>,
     /// For each limit and client: the rate limiters for all requests and for writes.
-    paces: HashMap<(u32, Client), [GcraLimiter; 2]>,
+    rate_limiters: HashMap<(u32, Client), [GcraLimiter; 2]>,
 }
 
 impl AdmissionController {
-    /// True while the node is under pressure.
+    /// True while the node throttles clients because of overload.
     pub fn is_under_pressure(&self) -> bool {
-        self.shares.is_under_pressure()
+        self.fair_share.is_under_pressure()
     }
 
     /// False if every request would start immediately, so that callers can skip the check.
-    pub fn is_needed(&self) -> bool {
+    pub fn may_throttle(&self) -> bool {
         self.is_under_pressure() || !self.limits.is_empty()
     }
 
     /// Replaces the limits. Client usage is preserved for the limits that remain.
     pub fn set_limits(&mut self, limits: Vec<(u32, Limit)>) {
         let parsed = limits.into_iter().filter_map(|(number, limit)| {
-            let network = limit.network().ok()?;
+            let network = limit.parse_subnet().ok()?;
             Some((number, network, limit))
         });
         let before = std::mem::replace(&mut self.limits, parsed.collect());
         let same = self.limits.iter().filter(|limit| before.contains(limit));
         let same: Vec<u32> = same.map(|(number, ..)| *number).collect();
-        self.paces.retain(|(number, _), _| same.contains(number));
+        self.rate_limiters.retain(|(number, _), _| same.contains(number));
     }
 
     /// Records a load measurement, and evicts idle clients. Must be called every 50 to 100 ms.
     pub fn tick(&mut self, now: Duration, strain: LoadLevel) {
-        self.shares.tick(now, strain);
-        self.paces
+        self.fair_share.tick(now, strain);
+        self.rate_limiters
             .retain(|_, paces| !paces.iter().all(|pace| pace.is_idle(now)));
     }
 
-    /// Decides on a request that arrives now, and charges its client unless the request is rejected.
+    /// Admits, delays or rejects a request, and charges its cost to the client unless it is rejected.
     pub fn admit_request(&mut self, request: &Request<'_>, now: Duration) -> AdmissionDecision {
-        let by_share = self.shares.required_delay(request, now);
+        let by_share = self.fair_share.required_delay(request, now);
         let (mut longest, mut observed) = ((by_share, ThrottleReason::Pressure), None);
         self.for_each_rate_limiter(request, |number, limit, pace, rate| {
             let wait = pace.required_delay(now, 1, rate, LIMIT_BURST);
@@ -148,34 +148,35 @@ impl AdmissionController {
         });
         let (wait, reason) = longest;
         if wait > WAIT_MAX {
-            return AdmissionDecision::Refuse(reason);
+            return AdmissionDecision::Reject(reason);
         }
-        self.shares.charge(request.client, cost(request), now);
+        self.fair_share.charge(request.client, request_cost(request), now);
         self.for_each_rate_limiter(request, |_, limit, pace, rate| {
-            // Requests above an observe-only limit are not throttled, so their debt would grow without bound.
+            // Requests above an observe-only limit are not throttled, so charging them would grow the
+            // limiter's backlog without bound.
             if !limit.observes || pace.required_delay(now, 1, rate, LIMIT_BURST).is_zero() {
                 pace.charge(now, 1, rate);
             }
         });
         match wait.is_zero() {
-            true => observed.map_or(AdmissionDecision::Go, AdmissionDecision::Observed),
+            true => observed.map_or(AdmissionDecision::Admit, AdmissionDecision::Observed),
             false => AdmissionDecision::Wait(wait, reason),
         }
     }
 
-    /// Charges a client a cost that is only known from the response.
-    pub fn charge(&mut self, client: Client, cost: u32, now: Duration) {
-        self.shares.charge(client, cost, now);
+    /// Charges a client an additional cost that depends on the response.
+    pub fn charge_extra_cost(&mut self, client: Client, cost: u32, now: Duration) {
+        self.fair_share.charge(client, cost, now);
     }
 
-    /// Decides on the `count`th connection of an address. Connections are never delayed.
+    /// Admits or rejects the `count`th connection from an address. Connections are never delayed.
     pub fn admit_connection(&self, address: IpAddr, count: usize) -> AdmissionDecision {
-        let mut verdict = AdmissionDecision::Go;
+        let mut verdict = AdmissionDecision::Admit;
         for (number, network, limit) in &self.limits {
             let is_beyond = limit.connections.is_some_and(|max| count > max as usize);
             if is_beyond && network.is_some_and(|network| network.contains(address)) {
                 if !limit.observes {
-                    return AdmissionDecision::Refuse(ThrottleReason::Limit(*number));
+                    return AdmissionDecision::Reject(ThrottleReason::Limit(*number));
                 }
                 verdict = AdmissionDecision::Observed(*number);
             }
@@ -183,7 +184,7 @@ impl AdmissionController {
         verdict
     }
 
-    /// Calls `look` for each rate of each limit that applies to the request.
+    /// Calls `look` for each rate of each client limit that applies to the request.
     fn for_each_rate_limiter(
         &mut self,
         request: &Request<'_>,
@@ -196,11 +197,13 @@ impl AdmissionController {
             let is_meant = network.is_none_or(|network| network.contains(request.client.address))
                 && limit.matches_user(request.user);
             let key = (*number, request.client);
-            if !is_meant || (self.paces.len() >= CLIENTS_MAX && !self.paces.contains_key(&key)) {
+            if !is_meant
+                || (self.rate_limiters.len() >= CLIENTS_MAX && !self.rate_limiters.contains_key(&key))
+            {
                 continue;
             }
             let rates = [limit.requests, limit.writes.filter(|_| request.is_write)];
-            for (pace, rate) in self.paces.entry(key).or_default().iter_mut().zip(rates) {
+            for (pace, rate) in self.rate_limiters.entry(key).or_default().iter_mut().zip(rates) {
                 if let Some(rate) = rate {
                     look(*number, limit, pace, f64::from(rate));
                 }
@@ -209,7 +212,7 @@ impl AdmissionController {
     }
 }
 
-fn cost(request: &Request<'_>) -> u32 {
+fn request_cost(request: &Request<'_>) -> u32 {
     if request.is_write { WRITE_COST } else { 1 }
 }
 

@@ -9,8 +9,8 @@
 
 mod approval;
 mod attributes;
+mod changes;
 mod index;
-mod proposed;
 pub mod resource;
 pub mod review;
 mod rules;
@@ -22,11 +22,11 @@ use serde::{Deserialize, Serialize};
 
 pub use approval::{ApprovalContext, Approvals, EXTERNAL_ROLES_TTL_MS};
 pub use attributes::{AttributeChange, ProposedAttributes};
+pub use changes::{ProposedChange, PublishedVersion};
 pub use index::{
     FINISHED_PROPOSALS_MAX, OPEN_PROPOSALS_MAX, OPEN_PROPOSALS_PER_AUTHOR_MAX, ProposalIndex,
     RETAINED_BYTES_MAX, RETAINED_BYTES_PER_AUTHOR_MAX,
 };
-pub use proposed::{ProposedChange, PublishedVersion};
 pub use rules::{AI_GROUPS, EMERGENCY_ROLE, RULES_MAX, Rule, Rules, RulesPreview};
 
 /// Maximum number of comments on a proposal.
@@ -71,7 +71,7 @@ pub struct Comment {
     pub user: String,
     /// Time of the comment, as Unix time in milliseconds.
     pub at_ms: i64,
-    /// The text.
+    /// Text of the comment.
     pub text: String,
 }
 
@@ -92,12 +92,12 @@ pub struct ScheduledTime {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Schedule {
-    /// The scheduled time.
+    /// When the proposal is to be published.
     #[serde(flatten)]
     pub time: ScheduledTime,
     /// The user who scheduled the proposal, and who must have permission to publish it at that time.
     pub user: String,
-    /// Account ID of that user. Requires feature level 4.
+    /// Account ID of the scheduling user. Requires feature level 4.
     #[serde(default, skip_serializing_if = "is_default")]
     pub account: Option<u64>,
 }
@@ -119,7 +119,7 @@ pub struct Proposal {
     pub opened_ms: i64,
     /// The configs that the proposal changes, or one prompt or skill.
     pub configs: Vec<ProposedChange>,
-    /// The rules that the proposal sets, if it changes no configs.
+    /// The approval rules that the proposal sets, if it changes no configs.
     pub rules: Option<ProposedRules>,
     /// For a proposal that sets rules: the rules at the time it was opened. It cannot be published if they have changed
     /// since.
@@ -158,7 +158,7 @@ pub struct Proposal {
 pub struct ProposedRules {
     /// The namespace; `public` for the default one.
     pub namespace_id: String,
-    /// All rules of the namespace.
+    /// All approval rules of the namespace.
     pub rules: Vec<Rule>,
 }
 
@@ -170,7 +170,7 @@ pub enum Edit {
     Open {
         /// Reason for the change.
         reason: String,
-        /// The rules to set, if there is no content.
+        /// The approval rules to set, for a proposal that changes no configs.
         rules: Option<ProposedRules>,
         /// The scheduled publishing time, if any.
         time: Option<ScheduledTime>,
@@ -180,7 +180,7 @@ pub enum Edit {
     },
     /// Replaces the content and the scheduled time.
     Revise {
-        /// The proposal.
+        /// ID of the proposal to revise.
         id: u64,
         /// The revision that the new content is based on.
         revision: u64,
@@ -192,7 +192,7 @@ pub enum Edit {
     },
     /// Schedules the proposal, or cancels its schedule if `time` is `None`.
     Schedule {
-        /// The proposal.
+        /// ID of the proposal to schedule.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
@@ -201,33 +201,33 @@ pub enum Edit {
     },
     /// Approves a revision.
     Approve {
-        /// The proposal.
+        /// ID of the proposal to approve.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
     },
     /// Rejects a proposal.
     Reject {
-        /// The proposal.
+        /// ID of the proposal to reject.
         id: u64,
         /// Reason for the rejection.
         text: String,
     },
     /// Withdraws a proposal.
     Withdraw {
-        /// The proposal.
+        /// ID of the proposal to withdraw.
         id: u64,
     },
     /// Adds a comment.
     Comment {
-        /// The proposal.
+        /// ID of the proposal to comment on.
         id: u64,
-        /// The text.
+        /// Text of the comment.
         text: String,
     },
     /// Publishes all changes of a proposal atomically.
     Publish {
-        /// The proposal.
+        /// ID of the proposal to publish.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
@@ -241,23 +241,23 @@ pub enum Edit {
     },
     /// Records why a scheduled publish failed, and cancels the schedule.
     Fail {
-        /// The proposal.
+        /// ID of the proposal that failed.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
-        /// The reason.
+        /// The error message of the failed publish.
         why: String,
     },
     /// Closes a proposal that has stayed outdated. Requires feature level 4.
     Close {
-        /// The proposal.
+        /// ID of the proposal to close.
         id: u64,
         /// The expected revision of the proposal.
         revision: u64,
     },
     /// Drops the content of a finished proposal. Requires feature level 4.
     DropTexts {
-        /// The proposal.
+        /// ID of the finished proposal.
         id: u64,
     },
     /// Sets the rules of a namespace, unless that requires approvals.
@@ -314,13 +314,13 @@ pub enum ProposalError {
     Superseded,
     /// Tokens, applications and the server itself cannot approve.
     #[error("only a logged-in user can approve a proposal")]
-    NoPerson,
+    NotLoggedInUser,
     /// An editor of the proposal cannot approve it.
     #[error("you cannot approve a proposal that you created or edited: another user must approve it")]
-    Own,
+    SelfApproval,
     /// The account was created, or got its password, after the proposal was opened.
     #[error("your account or password is newer than the proposal: another user must approve it")]
-    TooNew,
+    AccountTooNew,
     /// The proposal does not have enough approvals.
     #[error("the proposal needs more approvals")]
     NotApproved,
@@ -328,11 +328,11 @@ pub enum ProposalError {
     #[error(
         "you do not have write permission for all configs in this proposal: another user must approve it"
     )]
-    NoRight,
+    NoWritePermission,
     /// The user who scheduled the proposal no longer has permission to publish it.
     #[error("the user who scheduled this proposal does not have write permission for all of its configs")]
     NotAllowed,
-    /// A limit is reached.
+    /// There are too many open proposals, or too many comments on this proposal.
     #[error("too many open proposals, or too many comments on this proposal")]
     TooMany,
     /// The author has [`OPEN_PROPOSALS_PER_AUTHOR_MAX`] open proposals.
@@ -352,7 +352,7 @@ pub enum ProposalError {
 type Result<T> = std::result::Result<T, ProposalError>;
 
 impl fmt::Display for Proposal {
-    /// Formats the first config as in the rows of its own changes, followed by the proposal ID.
+    /// Formats the audit target of a proposal: its first config, followed by the proposal ID.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.configs.first(), &self.rules) {
             (Some(config), _) => {
@@ -406,7 +406,7 @@ impl Proposal {
     ///
     /// # Errors
     /// The proposal is finished, or has another revision.
-    pub fn check_open_revision(&self, revision: Option<u64>) -> Result<()> {
+    pub fn ensure_open_at_revision(&self, revision: Option<u64>) -> Result<()> {
         if self.phase != ProposalStatus::Open {
             return Err(ProposalError::Ended);
         }
@@ -437,16 +437,16 @@ impl Proposal {
     /// This actor cannot approve the proposal.
     pub fn approve(&mut self, who: Actor<'_>, may_write: bool) -> Result<()> {
         if !who.is_person {
-            return Err(ProposalError::NoPerson);
+            return Err(ProposalError::NotLoggedInUser);
         }
         if !may_write {
-            return Err(ProposalError::NoRight);
+            return Err(ProposalError::NoWritePermission);
         }
         if self.editors.contains(who.name) {
-            return Err(ProposalError::Own);
+            return Err(ProposalError::SelfApproval);
         }
         if who.since > self.id {
-            return Err(ProposalError::TooNew);
+            return Err(ProposalError::AccountTooNew);
         }
         self.approvals.insert(who.name.to_owned());
         Ok(())
@@ -479,7 +479,7 @@ impl Proposal {
     }
 
     /// Closes the proposal because it has stayed outdated.
-    pub fn close(&mut self, who: Actor<'_>) {
+    pub fn close_as_outdated(&mut self, who: Actor<'_>) {
         self.finish(ProposalStatus::Withdrawn, who);
         "it was closed: it is outdated, and nobody has changed it for 30 days".clone_into(&mut self.error);
     }

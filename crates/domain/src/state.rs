@@ -40,10 +40,10 @@ mod digest;
 mod digest_history;
 mod event;
 mod feature;
-mod heads;
+mod history_ranges;
 mod outcome;
 mod reader;
-mod rows;
+mod row_codec;
 
 use std::fmt;
 use std::sync::Arc;
@@ -51,27 +51,27 @@ use std::sync::Arc;
 use raft::{Configuration, Index, LogBase, SnapshotMeta};
 use storage::{Snapshots, StorageError, Table, Tables};
 
-pub use apply::{AppliedCommand, AppliedRange, ApplyError, first_id};
+pub use apply::{AppliedCommand, AppliedEntries, ApplyError, first_id_for_log_index};
 pub use audit::{ROWS_MAX as AUDIT_ROWS_MAX, Record};
 pub use command::{
     Author, AuthorType, BATCH_STEPS_MAX, Command, CommandError, ENVELOPE_VERSION, Envelope,
     IMPORTED_HISTORY_MAX, LOCK_EXPIRIES_MAX, NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand,
-    ProposalEdit, REMOVE_BATCH_MAX, RetainedRow,
+    ProposalEdit, REMOVE_BATCH_MAX, HistoryRetentionBoundary,
 };
 pub use dedup::DEDUP_WINDOW as SESSION_WINDOW;
 pub use digest::{DIGEST_VERSION as DIGEST_DEFINITION, Digest};
-pub use digest_history::{CHECKPOINT_INTERVAL, DigestPoint};
+pub use digest_history::{CHECKPOINT_INTERVAL, DigestAtIndex};
 pub use event::Event;
 pub use feature::Feature;
 pub use outcome::{InvalidCommand, Outcome};
-pub use reader::{AuditRows, OldestHistory, ReadError, Reader};
-pub use rows::{LAYOUT, RowError};
+pub use reader::{AuditRows, HistoryTrimEstimate, ReadError, Reader};
+pub use row_codec::{LAYOUT, RowError};
 
 use crate::model::NamespaceId;
 use crate::proposal::{ProposalIndex, Rules};
 use audit::AuditLogState;
 use dedup::Sessions;
-use heads::OrphanedHistories;
+use history_ranges::OrphanedHistories;
 use reader::InMemoryState;
 
 /// Highest feature level supported by this version. See [`Command::RaiseFeatureLevel`].
@@ -80,9 +80,9 @@ pub const FEATURE_LEVEL_MAX: u32 = 5;
 /// Feature level of a new cluster.
 pub const FEATURE_LEVEL_MIN: u32 = 1;
 
-// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in `command.rs`
-// and `dedup.rs`. They are part of the log format: a node with another value would end up with different tables. So
-// they can only change together with a new feature level (`tests/limits.rs`).
+// The results of commands depend on the limits from here to `OVERRIDE_METADATA_BYTES_MAX`, and on those in
+// `command.rs` and `dedup.rs`. They are part of the Raft log format: a node with another value would end up
+// with different tables. So they can only change together with a new feature level (`tests/limits.rs`).
 
 /// Maximum length of a config's table key in bytes. Valid names are far shorter.
 pub const KEY_BYTES_MAX: usize = 4_096;
@@ -91,7 +91,7 @@ pub const KEY_BYTES_MAX: usize = 4_096;
 pub const TRIM_ROWS_MAX: u32 = 1_000;
 
 /// Maximum number of excess rows that one publish removes after the history limit of a config was lowered.
-const HISTORY_SURPLUS_MAX: u64 = 64;
+const HISTORY_TRIM_PER_PUBLISH_MAX: u64 = 64;
 
 /// Maximum size in bytes of the metadata override of an instance, across all patches. A patch that would exceed it is
 /// rejected. One request adds at most 1 KiB.
@@ -102,7 +102,8 @@ pub struct State {
     tables: Tables,
     reader: Arc<Reader>,
     sessions: Sessions,
-    /// The membership at the applied point, and the index of its entry. `None` before the first one.
+    /// The membership as of the last applied entry, with the index of the entry that set it. `None` before
+    /// the first membership entry.
     membership: Option<(Index, Configuration)>,
     /// Current feature level of the cluster. Commands that require a higher one are rejected.
     level: u32,
@@ -110,15 +111,15 @@ pub struct State {
     supported: u32,
     /// The last applied entry. The next one must continue the chain of checksums from here.
     applied: LogBase,
-    /// Config keys with a history but no stable version. For all other keys, a write needs no lookup of the history
-    /// head.
+    /// Config keys with a history but no stable version. For all other keys, a write needs no table lookup to
+    /// find its range of history rows.
     orphans: OrphanedHistories,
-    /// Digest of the state at the applied point, compared between nodes.
+    /// Digest of the state as of the last applied entry, compared between nodes.
     digest: Digest,
     audit: AuditLogState,
     /// The approval rules: which configs can change only through approved proposals.
     rules: Rules,
-    /// All proposals, by number.
+    /// All proposals, by ID.
     proposals: ProposalIndex,
     /// Number of locks that are held or waited for.
     locks: usize,
@@ -175,7 +176,7 @@ impl State {
     pub fn open_with_max_level(tables: Tables, supported: u32) -> Result<(State, Arc<Reader>), OpenError> {
         let loaded = LoadedState::read(&tables, supported)?;
         let applied = tables.applied_position();
-        let point = DigestPoint::new(applied, loaded.digest);
+        let point = DigestAtIndex::new(applied, loaded.digest);
         let reader = Arc::new(Reader::new(tables.clone(), loaded.view, point, loaded.level));
         reader.set_rules_and_proposals(&loaded.rules, &loaded.proposals);
         let state = State {
@@ -203,8 +204,9 @@ impl State {
         self.applied
     }
 
-    /// The membership at the applied point; empty before the first one. A snapshot of the tables must contain it.
-    pub fn configuration(&self) -> Configuration {
+    /// The membership as of the last applied entry; empty before the first membership entry. A snapshot of
+    /// the tables must contain it.
+    pub fn raft_configuration(&self) -> Configuration {
         self.membership
             .as_ref()
             .map(|(_, configuration)| configuration.clone())
@@ -216,12 +218,13 @@ impl State {
         &self.reader
     }
 
-    /// The tables, for views and syncs that run in parallel with applying.
+    /// Returns the storage tables, so that they can be read and flushed while entries are being applied.
     pub fn tables(&self) -> &Tables {
         &self.tables
     }
 
-    /// Makes everything applied so far durable and returns that point. The log may be compacted up to it.
+    /// Makes everything applied so far durable and returns the durable log position. The log may be compacted
+    /// up to it.
     ///
     /// # Errors
     /// A write or sync failed. Both are fatal: the state must not be used afterwards.
@@ -242,7 +245,7 @@ impl State {
     ) -> Result<Vec<Event>, ApplyError> {
         let installed = self.try_install_snapshot(snapshots, meta);
         match &installed {
-            Err(ApplyError::Storage(StorageError::NoRoom(_))) => self.reader.set_reloading(false),
+            Err(ApplyError::Storage(StorageError::InsufficientSpace(_))) => self.reader.set_reloading(false),
             other => self.failed |= other.is_err(),
         }
         installed
@@ -289,8 +292,8 @@ impl State {
         self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         self.locks = loaded.locks;
         self.trim_from = apply::TrimCursor::default();
-        let point = DigestPoint::new(self.applied, self.digest);
-        self.reader.replace(loaded.view, point, self.level);
+        let point = DigestAtIndex::new(self.applied, self.digest);
+        self.reader.replace_in_memory_state(loaded.view, point, self.level);
         Ok(())
     }
 }
@@ -317,8 +320,8 @@ struct LoadedState {
 impl LoadedState {
     fn read(tables: &Tables, supported: u32) -> Result<LoadedState, OpenError> {
         let level = tables
-            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?
-            .map(rows::read_level)
+            .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?
+            .map(row_codec::read_feature_level)
             .transpose()?;
         let level = level.unwrap_or(FEATURE_LEVEL_MIN);
         // Checked first, because rows written at a higher level may not be readable.
@@ -329,34 +332,34 @@ impl LoadedState {
             });
         }
         let membership = tables
-            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)?
-            .map(rows::read_membership)
+            .get(row_codec::MEMBERSHIP, row_codec::SINGLETON_KEY)?
+            .map(row_codec::read_membership)
             .transpose()?;
         let sessions = LoadedState::read_sessions(tables)?;
-        let audit = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-        let audit = audit.map(rows::audit::read_head).transpose()?.unwrap_or_default();
+        let audit = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
+        let audit = audit.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default();
         let (view, orphans, mut digest) = InMemoryState::read(tables, is_sole_voter(membership.as_ref()))?;
         digest += Digest::of_membership(membership.as_ref());
-        digest += Digest::of_level(level);
+        digest += Digest::of_feature_level(level);
         digest += LoadedState::naming_digest(tables)?;
-        digest += LoadedState::table_digest(rows::resource::AI_RESOURCES, tables)?;
+        digest += LoadedState::table_digest(row_codec::resource::AI_RESOURCES, tables)?;
         let (mut rules, mut proposals) = (Rules::default(), ProposalIndex::default());
-        for table in rows::proposal::TABLES {
+        for table in row_codec::proposal::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
-                if table == rows::proposal::PROPOSALS {
-                    proposals.record_proposal(&rows::proposal::read_proposal(row)?);
-                } else if table == rows::proposal::APPROVAL_RULES {
+                if table == row_codec::proposal::PROPOSALS {
+                    proposals.record_proposal(&row_codec::proposal::read_proposal(row)?);
+                } else if table == row_codec::proposal::APPROVAL_RULES {
                     let namespace = NamespaceId::new(&String::from_utf8_lossy(&key));
-                    rules.set(namespace, rows::proposal::read_rules(&row)?);
+                    rules.set(namespace, row_codec::proposal::read_rules(&row)?);
                 }
             }
         }
         let mut locks = 0;
-        for row in tables.scan(rows::lock::LOCKS, &[]) {
+        for row in tables.scan(row_codec::lock::LOCKS, &[]) {
             let (key, row) = row?;
-            digest += Digest::of_row(rows::lock::LOCKS, &key, &row);
+            digest += Digest::of_row(row_codec::lock::LOCKS, &key, &row);
             locks += 1;
         }
         Ok(LoadedState {
@@ -384,7 +387,7 @@ impl LoadedState {
 
     fn naming_digest(tables: &Tables) -> Result<Digest, OpenError> {
         let mut digest = Digest::default();
-        for table in rows::naming::TABLES.into_iter().chain(rows::follow::TABLES) {
+        for table in row_codec::naming::TABLES.into_iter().chain(row_codec::follow::TABLES) {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
@@ -395,17 +398,17 @@ impl LoadedState {
 
     fn read_sessions(tables: &Tables) -> Result<Sessions, OpenError> {
         let mut sessions = Sessions::default();
-        for row in tables.scan(rows::SESSIONS, &[]) {
+        for row in tables.scan(row_codec::SESSIONS, &[]) {
             let (key, row) = row?;
-            let (node, session) = rows::read_session(&key, row)?;
+            let (node, session) = row_codec::read_session(&key, row)?;
             sessions.restore(node, session);
         }
-        for row in tables.scan(rows::OPERATION_OUTCOMES, &[]) {
+        for row in tables.scan(row_codec::OPERATION_OUTCOMES, &[]) {
             let (key, row) = row?;
-            let (node, outcomes) = rows::read_outcome_block(&key, row)?;
+            let (node, outcomes) = row_codec::read_outcome_block(&key, row)?;
             for (counter, outcome) in outcomes {
                 if !sessions.restore_outcome(node, counter, outcome) {
-                    let why = format!("a command result of node {node} has no session");
+                    let why = format!("a stored command result of node {node} has no deduplication session");
                     return Err(RowError {
                         table: "outcomes",
                         why,

@@ -1,14 +1,14 @@
 //! Counts open connections per client address.
 //!
-//! A single application that leaks connections can exhaust a port's connection limit. Above the limit, a port therefore
-//! accepts 10% more connections from addresses that have few. Below the limit no connection is rejected, because a
-//! whole fleet may be behind one address.
+//! A single application that leaks connections can exhaust a port's connection limit. Above the limit, a port
+//! therefore accepts 10% more connections from addresses with few connections. Below the limit no connection
+//! is rejected, because a whole fleet may be behind one address.
 
 use std::collections::HashMap;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-/// An address with fewer connections than this may use the 10% headroom.
+/// A client address with fewer connections than this may exceed the port's connection limit by 10%.
 const HEADROOM_CONNECTIONS_PER_ADDRESS: usize = 100;
 
 /// Number of open connections per address. Addresses without connections have no entry.
@@ -28,7 +28,7 @@ impl ConnectionsByAddress {
     /// Counts a new connection.
     pub fn track(self: &Arc<Self>, address: IpAddr) -> CountedConnection {
         let address = address.to_canonical();
-        let mut counts = self.counts();
+        let mut counts = self.lock_counts();
         let count = counts.entry(address).or_default();
         *count += 1;
         CountedConnection {
@@ -38,7 +38,7 @@ impl ConnectionsByAddress {
         }
     }
 
-    fn counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
+    fn lock_counts(&self) -> MutexGuard<'_, HashMap<IpAddr, usize>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -49,17 +49,17 @@ impl CountedConnection {
         self.address
     }
 
-    /// Rank of this connection among those from its address, starting at 1. The rank only decreases when the number of
-    /// connections falls below it.
+    /// Rank of this connection among all connections from its client address, starting at 1. The rank only
+    /// decreases when the number of connections falls below it.
     pub fn rank(&self) -> usize {
-        let count = self.addresses.counts().get(&self.address).copied();
+        let count = self.addresses.lock_counts().get(&self.address).copied();
         self.number.min(count.unwrap_or_default())
     }
 
     /// The connection limit that applies to this connection on a port with the limit `max`.
     pub fn effective_limit(&self, max: usize) -> usize {
         if self.number <= HEADROOM_CONNECTIONS_PER_ADDRESS {
-            with_headroom(max)
+            limit_with_headroom(max)
         } else {
             max
         }
@@ -68,7 +68,7 @@ impl CountedConnection {
 
 impl Drop for CountedConnection {
     fn drop(&mut self) {
-        let mut counts = self.addresses.counts();
+        let mut counts = self.addresses.lock_counts();
         match counts.get_mut(&self.address) {
             Some(count) if *count > 1 => *count -= 1,
             _ => drop(counts.remove(&self.address)),
@@ -76,8 +76,8 @@ impl Drop for CountedConnection {
     }
 }
 
-/// Returns the connection limit plus 10% headroom.
-pub fn with_headroom(max: usize) -> usize {
+/// Returns the connection limit plus the 10% headroom for addresses with few connections.
+pub fn limit_with_headroom(max: usize) -> usize {
     max.saturating_add(max / 10)
 }
 
@@ -101,6 +101,6 @@ mod tests {
         leaked.clear();
         assert_eq!(last.rank(), 1);
         drop(last);
-        assert!(addresses.counts().is_empty());
+        assert!(addresses.lock_counts().is_empty());
     }
 }

@@ -42,8 +42,8 @@ pub struct Manifest {
     pub is_current: bool,
     /// Whether the backup contains users, permissions and the audit log.
     pub with_users: bool,
-    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster was
-    /// below feature level 3: such a backup contains only the hashes.
+    /// Whether the backup contains password hashes and the secrets that sign login tokens. `None` if the cluster
+    /// was below feature level 3: the backup then contains only the password hashes.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub with_secrets: Option<bool>,
 }
@@ -52,20 +52,20 @@ pub struct Manifest {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct BackupItemCounts {
-    /// Namespaces, excluding the default one.
+    /// Number of namespaces, excluding the default namespace.
     pub namespaces: u64,
-    /// Configs.
+    /// Number of configs.
     pub configs: u64,
-    /// Gray versions of configs.
+    /// Number of gray versions of configs.
     pub variants: u64,
-    /// Earlier versions of configs.
+    /// Number of config history entries.
     pub history: u64,
-    /// Persistent instances.
+    /// Number of persistent instances.
     pub instances: u64,
-    /// Users.
+    /// Number of users.
     pub users: u64,
-    /// Rows that contain a secret. The manifest is not reliable for this: version 0.3 left some in backups without
-    /// users.
+    /// Number of rows that contain a secret. The manifest cannot be trusted here: version 0.3 left secrets in
+    /// backups created without users.
     #[serde(skip)]
     pub secrets: u64,
 }
@@ -85,7 +85,7 @@ pub enum BackupError {
     /// A file could not be written.
     #[error("{}: {source}", path.display())]
     Store {
-        /// The file or directory.
+        /// Path of the file or directory that could not be written.
         path: PathBuf,
         /// The underlying error.
         source: io::Error,
@@ -149,7 +149,7 @@ impl Backup {
             counts.secrets += u64::from(has_secret(&row)?);
             let count = match decode_backup_row(row)? {
                 BackupRow::Config(_) => &mut counts.configs,
-                BackupRow::Variant(_) => &mut counts.variants,
+                BackupRow::Gray(_) => &mut counts.variants,
                 BackupRow::History { .. } => &mut counts.history,
                 BackupRow::Namespace(..) => &mut counts.namespaces,
                 BackupRow::Instance => &mut counts.instances,
@@ -188,11 +188,11 @@ impl Backup {
     ///
     /// # Errors
     /// The directory is not empty, or there is not enough disk space.
-    pub fn check_target(&self, dir: &Path) -> Result<(), BackupError> {
+    pub fn check_restore_directory(&self, dir: &Path) -> Result<(), BackupError> {
         Ok(storage::backup::check_restore_target(dir, &self.file)?)
     }
 
-    /// Restores the backup into a new data directory, for the only node of a new cluster.
+    /// Restores the backup into a new data directory, as a new single-node cluster.
     ///
     /// # Errors
     /// The directory is not empty, the backup is corrupt, or the disk is full.

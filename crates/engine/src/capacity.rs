@@ -7,24 +7,24 @@
 //! This module only computes the limits. The owner of each resource queries its limit and rejects requests that exceed
 //! it. Nothing that was already accepted is dropped when a limit decreases.
 
-mod machine;
+mod memory_limit;
 mod usage;
 
 use std::sync::atomic::{AtomicUsize, Ordering::Relaxed};
 
-pub use machine::memory_bytes;
-pub use usage::{LimitUsage, lost_node_notice};
+pub use memory_limit::memory_bytes;
+pub use usage::{LimitUsage, failover_capacity_notice};
 
 /// Baseline memory usage of a node without clients or configs, including its caches and queues.
 const BASELINE_MEMORY_BYTES: usize = 256 << 20;
 
-/// Budgets in percent. Listeners and subscriptions share one budget.
+/// Memory budgets, in percent of the available memory. Listeners and subscriptions share one budget.
 const CONNECTIONS_PERCENT: usize = 40;
 const REGISTRY_PERCENT: usize = 25;
 const WATCHES_PERCENT: usize = 20;
 const RESPONSE_CACHE_PERCENT: usize = 5;
 
-/// Memory used by a listening gRPC client, including its kernel socket (docs/reference/benchmarks.md).
+/// Memory used by a listening gRPC client, including its kernel socket (see `loadtest capacity`).
 const CONNECTION_BYTES: usize = 36 << 10;
 /// Memory used by an instance without metadata in a service of ten instances. Only for estimates: the registry tracks
 /// its actual size.
@@ -49,13 +49,13 @@ pub enum WatchKind {
     Services,
 }
 
-/// The limits of a node. There is one per server.
+/// The resource limits of a node, derived from its memory. There is one instance per server.
 #[derive(Debug)]
 pub struct Capacity {
     /// Memory that the node may use; 0 if unknown.
     memory_bytes: usize,
     /// The connection limit, if the operator has configured one.
-    connections_chosen: Option<usize>,
+    configured_connections_max: Option<usize>,
     /// Number of gRPC connections that the open file limit allows.
     connections_by_files: usize,
     /// Memory used by all configs.
@@ -67,7 +67,7 @@ pub struct Capacity {
 }
 
 impl Default for Capacity {
-    /// Sets each budget to its minimum.
+    /// Sets each memory budget to its minimum.
     fn default() -> Capacity {
         Capacity::new(0, CONNECTIONS_MIN, usize::MAX)
     }
@@ -79,7 +79,7 @@ impl Capacity {
     pub fn new(memory_bytes: usize, connections_max: usize, connections_by_files: usize) -> Capacity {
         Capacity {
             memory_bytes,
-            connections_chosen: Some(connections_max)
+            configured_connections_max: Some(connections_max)
                 .filter(|max| *max != connections_max_for_memory(memory_bytes)),
             connections_by_files,
             stored_bytes: AtomicUsize::new(0),
@@ -94,19 +94,19 @@ impl Capacity {
     }
 
     /// Sets the memory used by all configs.
-    pub fn set_stored_bytes(&self, bytes: usize) {
+    pub fn set_config_bytes(&self, bytes: usize) {
         self.stored_bytes.store(bytes, Relaxed);
     }
 
     /// Maximum number of gRPC connections, ignoring the open file limit.
     pub fn connections_max(&self) -> usize {
         let by_memory = || connections_in_budget(self.budget_bytes(CONNECTIONS_PERCENT));
-        self.connections_chosen.unwrap_or_else(by_memory)
+        self.configured_connections_max.unwrap_or_else(by_memory)
     }
 
     /// Returns whether the operator has configured the connection limit.
     pub fn has_configured_connection_limit(&self) -> bool {
-        self.connections_chosen.is_some()
+        self.configured_connections_max.is_some()
     }
 
     /// Maximum number of gRPC connections under the current open file limit.
@@ -114,8 +114,8 @@ impl Capacity {
         self.connections_max().min(self.connections_by_files)
     }
 
-    /// Memory budget for the instances of all nodes. Above it, a node still accepts up to [`OWN_RECORDS_MIN`] records
-    /// of its own.
+    /// Memory budget for the instances of all nodes. When it is exceeded, a node still accepts up to
+    /// [`OWN_RECORDS_MIN`] instance records from its own clients.
     pub fn registry_bytes_max(&self) -> usize {
         self.budget_bytes(REGISTRY_PERCENT)
     }
@@ -126,26 +126,26 @@ impl Capacity {
             .max(RESPONSE_CACHE_BYTES_MIN)
     }
 
-    /// Memory charged to watches of this kind.
+    /// Memory used by config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes(&self, of: WatchKind) -> usize {
-        self.watch_counter(of).load(Relaxed)
+        self.watch_bytes_counter(of).load(Relaxed)
     }
 
-    /// Remaining memory budget for watches of this kind.
+    /// Remaining memory budget for config listeners or service subscriptions, depending on the kind.
     pub fn watch_bytes_left(&self, of: WatchKind) -> usize {
         let all = self.watch_bytes(WatchKind::Configs) + self.watch_bytes(WatchKind::Services);
         let of_share = self.budget_bytes(WATCHES_PERCENT).saturating_sub(all);
         of_share.max(WATCH_BYTES_MIN.saturating_sub(self.watch_bytes(of)))
     }
 
-    /// Charges new watches to the budget.
+    /// Counts the memory of new listeners or subscriptions against their budget.
     pub fn charge_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_counter(of).fetch_add(bytes, Relaxed);
+        self.watch_bytes_counter(of).fetch_add(bytes, Relaxed);
     }
 
     /// Releases the memory that was charged to removed watches.
     pub fn release_watch_bytes(&self, of: WatchKind, bytes: usize) {
-        self.watch_counter(of).fetch_sub(bytes, Relaxed);
+        self.watch_bytes_counter(of).fetch_sub(bytes, Relaxed);
     }
 
     /// Memory usage of the node when every budget is exhausted. It exceeds [`Capacity::memory_bytes`] on small nodes.
@@ -166,7 +166,7 @@ impl Capacity {
         budget_for_memory(self.memory_bytes.saturating_sub(stored_bytes), percent)
     }
 
-    fn watch_counter(&self, of: WatchKind) -> &AtomicUsize {
+    fn watch_bytes_counter(&self, of: WatchKind) -> &AtomicUsize {
         match of {
             WatchKind::Configs => &self.listener_bytes,
             WatchKind::Services => &self.subscription_bytes,
@@ -215,7 +215,7 @@ mod tests {
         for memory_bytes in [4 * GIB, 24 * GIB, 1_024 * GIB] {
             let capacity = capacity_with_memory(memory_bytes);
             assert!(capacity.total_budget_bytes() < memory_bytes / 100 * 91);
-            capacity.set_stored_bytes(memory_bytes / 4);
+            capacity.set_config_bytes(memory_bytes / 4);
             assert!(capacity.total_budget_bytes() < memory_bytes);
         }
     }
@@ -244,7 +244,7 @@ mod tests {
     fn configs_reduce_budgets_but_not_configured_connection_limit() {
         let (derived, chosen) = (capacity_with_memory(24 * GIB), Capacity::new(24 * GIB, 500, 400));
         for capacity in [&derived, &chosen] {
-            capacity.set_stored_bytes(16 * GIB);
+            capacity.set_config_bytes(16 * GIB);
             assert_eq!(
                 capacity.registry_bytes_max(),
                 capacity_with_memory(8 * GIB).registry_bytes_max()

@@ -4,8 +4,8 @@
 //!                      this node                                   another node
 //!   consensus --send--> Transport -> Peer -> Lane (queue, task) ==== HTTP/2 ====> listener
 //!                          ^                  control, log, bulk                      |
-//!                          | called, guests                                        PeerServer -> InboundConnection
-//!                       PeerService <-- messages, calls, sightings -------------------+
+//!                          | inbound peers                                          PeerServer -> InboundConnection
+//!                       PeerService <-- messages, calls, peer events -----------------+
 //! ```
 //!
 //! - [`PeerServer`]: the server side. It parses no request on a connection until the caller has proved that it has the
@@ -28,18 +28,18 @@
     deny(clippy::unwrap_used, clippy::expect_used, clippy::indexing_slicing)
 )]
 
-mod boots;
+mod clone_detection;
 mod calls;
 mod client;
 mod dial;
 mod dial_hints;
 mod divergence;
-mod failures;
 mod handshake;
 mod identity;
 mod lane;
 mod limits;
 mod link;
+mod log_limiter;
 mod peer;
 mod peer_stream;
 mod queue;
@@ -54,14 +54,13 @@ mod wire;
 
 pub use self::client::{CallError, PeerClient};
 pub use self::identity::{CallerKind, ExpectedPeer, Identity, LocalIdentity, PeerIdentity};
-pub use boots::{BootRecord, KnownBoots, boot_conflict_warning};
+pub use clone_detection::{BootRecord, KnownBoots, boot_conflict_warning};
 pub use calls::{
-    Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodePresence,
+    Call, CallDecodeError, CallRejection, CallRejectionReason, CallReply, MembershipChange, NodeDescription,
     StatusReport,
 };
 pub use dial::{Credentials, DialError};
 pub use divergence::Divergence;
-pub use failures::FailureLogLimiter;
 pub use handshake::HandshakeError;
 pub use lane::MessageClass;
 pub use limits::{
@@ -70,7 +69,8 @@ pub use limits::{
 pub use link::{
     FrameRejected, Link, LinkCounts, LinkId, LinkKind, LinkService, LinkStatus, Links, MalformedFrame,
 };
-pub use peer::{LaneView, PeerView};
+pub use log_limiter::FailureLogLimiter;
+pub use peer::{LaneStatus, PeerConnectionStatus};
 pub use rejection::HandshakeRejection;
 pub use replica_state::ReplicaState;
 pub use server::{
@@ -80,7 +80,7 @@ pub use server::{
 pub use service::{BoxFuture, PeerService};
 pub use token::ClusterToken;
 pub use transport::Transport;
-pub use wire::{DecodeError, EncodeError, decode, encode, weight_bytes};
+pub use wire::{DecodeError, EncodeError, estimated_size_bytes, decode, encode};
 
 #[cfg(test)]
 mod tests;

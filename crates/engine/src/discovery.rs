@@ -5,13 +5,13 @@
 //!
 //! ```text
 //!   http, grpc ──▶ service::naming ──writes, queries──▶ Discovery ◀──── links to peers (replication, forwarded writes)
-//!                                                          │ one mutex: registry, replication, cache of answers
+//!                                                          │ one mutex: registry, replication, response cache
 //!                                                          ├─ every 100 ms: timers and messages to peers that are due
 //!                                                          └─ events ──▶ push
 //! ```
 //!
 //! **The lock is shared by all clients, so no code may block while holding it.** A single operation takes microseconds.
-//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`reading`)
+//! Bulk work releases the lock every few milliseconds. The response to a query is rendered without the lock (`responses`)
 //! and then cached for all readers (`response_cache`).
 //!
 //! **Writes.** A write over gRPC is executed on the node that the client is connected to. A write over HTTP
@@ -24,23 +24,23 @@
 //! among several records of an instance (`naming`).
 
 pub mod forward;
-mod last_known;
 mod network;
 mod node;
-mod oversized;
-mod reading;
+mod oversized_services;
+mod record_file;
 mod response_cache;
-mod rows;
+mod responses;
+mod naming_loader;
 mod watermark;
 pub mod wire;
 
 pub use forward::{InstanceOperation, OperationKind, OperationResult};
 pub use network::DiscoveryLinkService;
 pub use node::{
-    DisconnectClients, Discovery, DiscoveryParts, DiscoveryStats, ReadNamingRows, Readiness,
+    DisconnectClientsFn, Discovery, DiscoveryParams, DiscoveryStats, ReadNamingDataFn, Readiness,
     RegistryEventCallback,
 };
-pub use oversized::OVERSIZED_LIST_BYTES;
+pub use oversized_services::OVERSIZED_LIST_BYTES;
 pub use response_cache::{CACHE_MS, ResponseFormat, instance_id};
 
 #[cfg(test)]

@@ -16,14 +16,14 @@ pub enum Error {
     Missing {
         /// Name of the parameter in the request.
         name: &'static str,
-        /// Type of the parameter as the Java server names it in its response. Empty for a field of a form object, for
+        /// Type of the parameter as Nacos names it in its response. Empty for a field of a form object, for
         /// which the response has a different message.
         kind: &'static str,
     },
     /// A parameter cannot be converted to its type.
     #[error("{text:?} is not a valid {kind}")]
     Unreadable {
-        /// The type as the Java server names it.
+        /// Name of the expected type, as Nacos reports it.
         kind: &'static str,
         /// The value that was supplied.
         text: String,
@@ -77,7 +77,7 @@ pub enum Error {
     Naming {
         /// The reason why the naming request was rejected.
         refusal: NamingRejection,
-        /// The error message, as the Java server words it.
+        /// The error message, worded as in Nacos.
         text: String,
     },
     /// An AI registry request was rejected.
@@ -111,7 +111,7 @@ pub enum Error {
 /// Reason why a naming request was rejected. Each has its own code in API v2 and later.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NamingRejection {
-    /// The instance cannot be changed in this way.
+    /// The requested change is not allowed for the instance.
     Instance,
     /// The selector type is unknown.
     Selector,
@@ -122,12 +122,12 @@ pub enum NamingRejection {
     /// The service still has instances.
     ServiceNotEmpty,
     /// The health status cannot be set, because it is determined by health checks.
-    Checked,
+    HealthCheckEnabled,
     /// The weight is invalid.
     Weight,
     /// The service has instances of the other kind (ephemeral or persistent).
     WrongKind,
-    /// The service of a cluster does not exist, and other cases without a code.
+    /// Any rejection without a specific Nacos code, such as updating a cluster of a nonexistent service.
     Other,
 }
 
@@ -144,11 +144,11 @@ pub enum AiRejection {
     NoAgent,
     /// The agent has no such version.
     NoAgentVersion,
-    /// This version of the agent already exists, with a different card.
+    /// This version of the agent already exists, with a different agent card.
     AgentVersionExists,
     /// A resource with this name already exists.
     Exists,
-    /// No endpoint of the client is known. The client then registers all its endpoints again.
+    /// No endpoints are registered for this client. The client then registers all its endpoints again.
     NoClient,
 }
 
@@ -198,23 +198,23 @@ mod tests {
 
     #[derive(Debug, thiserror::Error)]
     #[error("cannot write /data/log: {source}; check the disk")]
-    struct CauseInMessage {
+    struct ErrorPrintingItsCause {
         source: std::io::Error,
     }
 
     #[derive(Debug, thiserror::Error)]
     #[error("the node cannot start")]
-    struct CauseOmitted(#[source] CauseInMessage);
+    struct ErrorOmittingItsCause(#[source] ErrorPrintingItsCause);
 
     #[test]
     fn cause_is_printed_once() {
-        let error = CauseInMessage {
+        let error = ErrorPrintingItsCause {
             source: std::io::Error::other("no space left"),
         };
         let text = "cannot write /data/log: no space left; check the disk";
         assert_eq!(with_causes(&error), text);
         assert_eq!(
-            with_causes(&CauseOmitted(error)),
+            with_causes(&ErrorOmittingItsCause(error)),
             format!("the node cannot start: {text}")
         );
     }

@@ -29,6 +29,7 @@
 mod coalescing_waker;
 mod connection_handle;
 mod connection_task;
+mod corked_stream;
 mod handshake_queue;
 
 use std::collections::HashMap;
@@ -51,17 +52,19 @@ use tracing::{debug, warn};
 use self::connection_handle::{ConnectionCommand, ConnectionStream};
 pub use self::connection_handle::{ConnectionHandle, ConnectionStreamKind};
 use self::connection_task::{ConnectionTask, Http2Connection};
+use self::corked_stream::CorkedStream;
 use self::handshake_queue::HandshakeQueue;
-use crate::addresses::{ConnectionsByAddress, CountedConnection, with_headroom};
+use crate::addresses::{ConnectionsByAddress, CountedConnection, limit_with_headroom};
 use crate::capacity::Capacity;
 use crate::clock;
 use crate::cluster::{BoxFuture, FailureLogLimiter, PeerRequestExchange, PeerServer};
-use crate::metrics::{Grpc, process};
-use crate::open_files::{OpenFile, OpenFiles, Protocol};
+use crate::metrics::{GrpcMetrics, process};
+use crate::open_files::{FileDescriptorPermit, FileDescriptorBudget, Protocol};
 use crate::shutdown::Shutdown;
 use crate::tls::Tls;
 
-/// Limits of the listener. The table in the module documentation says what happens at each.
+/// Limits of the listener. The table in the module documentation says what happens when each limit is
+/// reached.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Limits {
     /// Maximum number of connections.
@@ -69,21 +72,22 @@ pub struct Limits {
     /// Additional connections reserved for peers.
     pub peer_reserve: usize,
     /// Timeout from the accept to the end of the HTTP/2 preface.
-    pub preface_within: Duration,
+    pub preface_timeout: Duration,
     /// Timeout from the end of the preface to the first request.
-    pub first_request_within: Duration,
-    /// How long a connection with requests may stay open without registering, unless a request is being handled.
-    pub registered_within: Duration,
-    /// Authentication timeout on a reserved connection.
-    pub proof_within: Duration,
+    pub first_request_timeout: Duration,
+    /// How long a connection that has sent requests may stay open without the Nacos connection setup, unless a
+    /// request is being handled.
+    pub registration_timeout: Duration,
+    /// Authentication timeout on a connection that uses a slot reserved for peers.
+    pub peer_auth_timeout: Duration,
     /// Maximum number of concurrent streams per connection, and of tasks that handle them.
     pub streams_max: u32,
     /// Maximum number of streams that the client has reset before they were processed.
-    pub unseen_resets_max: usize,
+    pub pending_resets_max: usize,
     /// Maximum size of a request's headers in bytes.
     pub header_bytes_max: u32,
     /// Time from the stop signal until open streams are aborted.
-    pub drain_within: Duration,
+    pub drain_timeout: Duration,
 }
 
 impl Default for Limits {
@@ -91,22 +95,22 @@ impl Default for Limits {
         Limits {
             connections_max: 16_384,
             peer_reserve: 64,
-            preface_within: Duration::from_secs(5),
-            first_request_within: Duration::from_secs(30),
-            registered_within: Duration::from_secs(60),
-            proof_within: Duration::from_secs(5),
+            preface_timeout: Duration::from_secs(5),
+            first_request_timeout: Duration::from_secs(30),
+            registration_timeout: Duration::from_secs(60),
+            peer_auth_timeout: Duration::from_secs(5),
             streams_max: 1_000,
-            unseen_resets_max: 100,
+            pending_resets_max: 100,
             header_bytes_max: 16 << 10,
-            drain_within: Duration::from_secs(10),
+            drain_timeout: Duration::from_secs(10),
         }
     }
 }
 
 impl Limits {
-    /// Number of connections outside the reserve for peers.
+    /// Number of connection slots, excluding the slots reserved for peers.
     fn regular_slot_count(&self) -> usize {
-        with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
+        limit_with_headroom(self.connections_max).min(Semaphore::MAX_PERMITS)
     }
 }
 
@@ -127,7 +131,8 @@ pub trait ConnectionHandler: Send + Sync {
     /// completed. May be called more than once.
     fn on_closing(&self) {}
 
-    /// Returns whether the client has registered, so that the connection may stay open without requests.
+    /// Returns whether the client has completed the Nacos connection setup, so that the connection may stay open
+    /// without requests.
     fn is_registered(&self) -> bool {
         true
     }
@@ -138,17 +143,17 @@ pub trait ConnectionHandler: Send + Sync {
 
 /// Responds to all requests with the gRPC status UNIMPLEMENTED.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct Unimplemented;
+pub struct UnimplementedHandler;
 
-impl Handler for Unimplemented {
+impl Handler for UnimplementedHandler {
     fn open(self: Arc<Self>, _: &Arc<ConnectionHandle>) -> Arc<dyn ConnectionHandler> {
         self
     }
 }
 
-impl ConnectionHandler for Unimplemented {
+impl ConnectionHandler for UnimplementedHandler {
     fn handle(self: Arc<Self>, (_, respond): PeerRequestExchange) -> BoxFuture<'static, ()> {
-        reject(respond, UNIMPLEMENTED);
+        reject_with_status(respond, UNIMPLEMENTED);
         Box::pin(std::future::ready(()))
     }
 }
@@ -157,7 +162,7 @@ impl ConnectionHandler for Unimplemented {
 #[derive(Debug, thiserror::Error)]
 #[error("cannot listen on {address} (gRPC port): {}", bind_error_hint(.source))]
 pub struct BindError {
-    /// The address.
+    /// The address that could not be bound.
     pub address: SocketAddr,
     /// The OS error.
     #[source]
@@ -180,7 +185,7 @@ pub struct ListenerSettings {
     address: SocketAddr,
     limits: Limits,
     tls: Option<Arc<Tls>>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     capacity: Option<Arc<Capacity>>,
 }
 
@@ -190,7 +195,7 @@ pub struct Listener {
     local: SocketAddr,
     limits: Limits,
     tls: Option<Arc<Tls>>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
     capacity: Option<Arc<Capacity>>,
 }
 
@@ -218,14 +223,14 @@ impl Listener {
             local,
             limits,
             tls: None,
-            files: OpenFiles::new(None),
+            files: FileDescriptorBudget::new(None),
             capacity: None,
         })
     }
 
     /// Shares the open file limit with other ports.
     #[must_use]
-    pub fn with_open_files(mut self, files: Arc<OpenFiles>) -> Listener {
+    pub fn with_open_files(mut self, files: Arc<FileDescriptorBudget>) -> Listener {
         self.files = files;
         self
     }
@@ -278,15 +283,15 @@ impl Listener {
         self.local
     }
 
-    /// Serves connections: `test_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
+    /// Serves connections: `peer_server` handles the peer protocol, `other` all other requests. When the `clients` shutdown
     /// begins, client connections are closed after their open streams have finished, and no new clients are accepted.
     /// Peers stay connected until the `network` shutdown begins. Connections run as tasks of `network`, and client
     /// requests that have to wait as tasks of `clients`.
     pub fn serve(
         self,
-        test_server: Option<Arc<PeerServer>>,
+        peer_server: Option<Arc<PeerServer>>,
         other: Arc<dyn Handler>,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
         clients: &Shutdown,
         network: &Shutdown,
     ) {
@@ -298,7 +303,7 @@ impl Listener {
             files,
             capacity,
         } = self;
-        let mut server = Server::new(test_server, other, limits, local, metrics, clients, network);
+        let mut server = ListenerState::new(peer_server, other, limits, local, metrics, clients, network);
         (server.tls, server.files, server.capacity) = (tls, files, capacity);
         let server = Arc::new(server);
         drop(network.spawn(server.clone().accept(tcp)));
@@ -312,34 +317,34 @@ impl Listener {
         other: Arc<dyn Handler>,
         shutdown: &Shutdown,
     ) {
-        let metrics = Arc::new(Grpc::new(std::iter::empty()));
+        let metrics = Arc::new(GrpcMetrics::new(std::iter::empty()));
         self.serve(server, other, metrics, shutdown, shutdown);
     }
 }
 
 /// State shared by all connections of a listener.
-pub struct Server {
-    door: Option<Arc<PeerServer>>,
-    other: Arc<dyn Handler>,
+pub struct ListenerState {
+    peer_server: Option<Arc<PeerServer>>,
+    client_handler: Arc<dyn Handler>,
     local: SocketAddr,
     tls: Option<Arc<Tls>>,
     limits: Limits,
     slots: Arc<Semaphore>,
     reserve: Arc<Semaphore>,
     addresses: Arc<ConnectionsByAddress>,
-    files: Arc<OpenFiles>,
-    /// The memory budget, which may allow fewer connections than there are slots.
+    files: Arc<FileDescriptorBudget>,
+    /// The memory budget, which may allow fewer connections than `Limits::connections_max`.
     capacity: Option<Arc<Capacity>>,
-    /// All open connections by ID. Their number is limited by the slots and the reserve.
-    lines: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
-    metrics: Arc<Grpc>,
+    /// All open connections by ID. Their number is limited by the connection limit plus the slots reserved for peers.
+    connections: Mutex<HashMap<u64, Arc<ConnectionHandle>>>,
+    metrics: Arc<GrpcMetrics>,
     /// Shutdown signal for client connections.
     clients: Shutdown,
     /// Shutdown signal for peer connections.
     network: Shutdown,
     /// Addresses whose malformed requests were logged recently.
-    nonsense: FailureLogLimiter<IpAddr>,
-    /// Failed accepts, logged once a minute.
+    violation_log_limiter: FailureLogLimiter<IpAddr>,
+    /// Limits log lines about failed `accept` calls to one per minute.
     failures: FailureLogLimiter<()>,
 }
 
@@ -348,62 +353,62 @@ struct AcceptedConnection {
     id: u64,
     remote: SocketAddr,
     local: SocketAddr,
-    bytes: ConnectionStreamKind,
+    stream: ConnectionStreamKind,
     slot: ConnectionPermit,
 }
 
 /// Permit for one connection.
 struct ConnectionPermit {
     _permit: OwnedSemaphorePermit,
-    _held: CountedConnection,
-    /// `None` if the slot belongs to the reserve, which only peers may use. File descriptors for the reserve are never
-    /// given to clients.
-    file: Option<OpenFile>,
+    _counted: CountedConnection,
+    /// The connection's share of the open file limit. `None` in a slot reserved for peers, whose file descriptors
+    /// are never given to clients.
+    file: Option<FileDescriptorPermit>,
 }
 
-impl Server {
+impl ListenerState {
     /// Creates the shared state of all connections of a port.
     pub fn new(
-        door: Option<Arc<PeerServer>>,
-        other: Arc<dyn Handler>,
+        peer_server: Option<Arc<PeerServer>>,
+        client_handler: Arc<dyn Handler>,
         limits: Limits,
         local: SocketAddr,
-        metrics: Arc<Grpc>,
+        metrics: Arc<GrpcMetrics>,
         clients: &Shutdown,
         network: &Shutdown,
-    ) -> Server {
-        Server {
-            door,
-            other,
+    ) -> ListenerState {
+        ListenerState {
+            peer_server,
+            client_handler,
             local,
             tls: None,
             limits,
             slots: Arc::new(Semaphore::new(limits.regular_slot_count())),
             addresses: Arc::default(),
             reserve: Arc::new(Semaphore::new(limits.peer_reserve)),
-            files: OpenFiles::new(None),
+            files: FileDescriptorBudget::new(None),
             capacity: None,
-            lines: Mutex::default(),
+            connections: Mutex::default(),
             metrics,
             clients: clients.clone(),
             network: network.clone(),
-            nonsense: FailureLogLimiter::new(),
+            violation_log_limiter: FailureLogLimiter::new(),
             failures: FailureLogLimiter::new(),
         }
     }
 
-    /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the OS
-    /// backlog is kept empty. Handshakes are expensive, so the task yields after every few.
-    async fn accept(self: Arc<Server>, tcp: TcpListener) {
+    /// Accepts connections, and paces a connection storm to the speed of the node. Accepting is cheap, so the
+    /// OS backlog is kept empty. Handshakes are expensive, so the task yields after every few handshakes.
+    async fn accept(self: Arc<ListenerState>, tcp: TcpListener) {
         let accepting = async {
             let mut arrivals = HandshakeQueue::new();
             loop {
                 let accepted = self.drain_backlog(&tcp, &mut arrivals).await;
                 while let Some(AcceptedConnection { remote, .. }) = arrivals.pop_expired(clock::now()) {
-                    self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
-                    self.log_violation(
+                    self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
+                    self.log_connection_failure(
                         remote,
-                        "was rejected",
+                        "gRPC connection was rejected",
                         &"too many clients are connecting at the same time",
                     );
                 }
@@ -413,8 +418,8 @@ impl Server {
                     // Most likely the open file limit is reached, and other connections must be closed first.
                     self.metrics.accept_errors.fetch_add(1, Ordering::Relaxed);
                     if let Some(silent) = self.failures.record((), clock::now()) {
-                        let why = process::accept_error_message(&error);
-                        warn!(silent, "failed to accept connections on the gRPC port: {why}");
+                        let reason = process::accept_error_message(&error);
+                        warn!(silent, "failed to accept connections on the gRPC port: {reason}");
                     }
                     sleep(Duration::from_millis(100)).await;
                 }
@@ -427,8 +432,8 @@ impl Server {
         }
     }
 
-    /// Accepts connections from the backlog until this task's budget is exhausted. Waits only while there is nothing
-    /// else to do.
+    /// Accepts connections from the backlog until this task's cooperative scheduling budget is exhausted. Waits
+    /// only while there is nothing else to do.
     async fn drain_backlog(
         &self,
         tcp: &TcpListener,
@@ -439,7 +444,8 @@ impl Server {
                 match tcp.poll_accept(context) {
                     Poll::Ready(Ok((stream, remote))) => {
                         let local = stream.local_addr().unwrap_or(self.local);
-                        if let Some(arrival) = self.admit(remote, local, ConnectionStreamKind::Clear(stream))
+                        if let Some(arrival) =
+                            self.admit(remote, local, ConnectionStreamKind::Plaintext(stream))
                         {
                             arrivals.push(arrival, clock::now());
                         }
@@ -455,31 +461,31 @@ impl Server {
     }
 
     /// Forwards the stop signals to all connections, so that they need not wait for them individually.
-    pub async fn forward_stop_signals(self: Arc<Server>) {
+    pub async fn forward_stop_signals(self: Arc<ListenerState>) {
         let network = self.network.wait_for_signal();
         tokio::pin!(network);
         tokio::select! {
-            () = self.clients.wait_for_signal() => self.broadcast_command(ConnectionCommand::ClientsGo),
+            () = self.clients.wait_for_signal() => self.broadcast_command(ConnectionCommand::DisconnectClients),
             () = &mut network => {}
         }
         network.await;
-        self.broadcast_command(ConnectionCommand::AllGo);
+        self.broadcast_command(ConnectionCommand::DisconnectAll);
     }
 
     fn broadcast_command(&self, order: ConnectionCommand) {
-        let lines: Vec<_> = self.connections().values().cloned().collect();
+        let lines: Vec<_> = self.lock_connections().values().cloned().collect();
         for line in lines {
             line.send_command(order);
         }
     }
 
-    fn connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
-        self.lines.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_connections(&self) -> std::sync::MutexGuard<'_, HashMap<u64, Arc<ConnectionHandle>>> {
+        self.connections.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Serves a connection in a task of its own, if the limit allows it.
     pub fn spawn_connection(
-        self: &Arc<Server>,
+        self: &Arc<ListenerState>,
         remote: SocketAddr,
         local: SocketAddr,
         bytes: ConnectionStreamKind,
@@ -494,7 +500,7 @@ impl Server {
         &self,
         remote: SocketAddr,
         local: SocketAddr,
-        bytes: ConnectionStreamKind,
+        stream: ConnectionStreamKind,
     ) -> Option<AcceptedConnection> {
         let id = self.metrics.accepted.fetch_add(1, Ordering::Relaxed);
         let Some(slot) = self.acquire_permit(remote.ip()) else {
@@ -505,34 +511,41 @@ impl Server {
             id,
             remote,
             local,
-            bytes,
+            stream,
             slot,
         })
     }
 
-    fn start_connection(self: &Arc<Server>, arrival: AcceptedConnection) {
+    fn start_connection(self: &Arc<ListenerState>, arrival: AcceptedConnection) {
         let AcceptedConnection {
             id,
             remote,
             local,
-            bytes,
+            stream,
             slot,
         } = arrival;
-        let line = Arc::new(ConnectionHandle::new(id, remote, local));
-        let open = OpenConnectionGuard::new(self.clone(), line.clone());
+        let connection = Arc::new(ConnectionHandle::new(id, remote, local));
+        let open = OpenConnectionGuard::new(self.clone(), connection.clone());
         let server = self.clone();
         drop(self.network.spawn(async move {
-            Box::pin(server.serve(ConnectionStream { kind: bytes, line }, slot.file.is_none())).await;
+            Box::pin(server.serve(
+                ConnectionStream {
+                    kind: stream,
+                    connection,
+                },
+                slot.file.is_none(),
+            ))
+            .await;
             drop((open, slot));
         }));
     }
 
-    /// Number of connections outside the reserve.
+    /// Number of open connections, excluding connections in slots reserved for peers.
     fn regular_connection_count(&self) -> usize {
         self.limits.regular_slot_count() - self.slots.available_permits()
     }
 
-    /// The connection limit, without the 10% headroom.
+    /// The connection limit, without the 10% headroom for addresses with few connections.
     fn connections_max(&self) -> usize {
         let allowed = self
             .capacity
@@ -541,7 +554,7 @@ impl Server {
         allowed.min(self.limits.connections_max)
     }
 
-    /// Acquires a slot for one more connection: a regular one if possible, otherwise one from the reserve.
+    /// Acquires a slot for one more connection: a regular one if possible, otherwise one reserved for peers.
     fn acquire_permit(&self, address: IpAddr) -> Option<ConnectionPermit> {
         let held = self.addresses.track(address);
         if self.regular_connection_count() < held.effective_limit(self.connections_max())
@@ -550,25 +563,25 @@ impl Server {
         {
             return Some(ConnectionPermit {
                 _permit: permit,
-                _held: held,
+                _counted: held,
                 file: Some(file),
             });
         }
-        self.door.as_ref()?;
+        self.peer_server.as_ref()?;
         let permit = self.reserve.clone().try_acquire_owned().ok()?;
         Some(ConnectionPermit {
             _permit: permit,
-            _held: held,
+            _counted: held,
             file: None,
         })
     }
 
-    async fn serve(self: &Arc<Server>, wire: ConnectionStream, reserved: bool) {
-        let line = wire.line.clone();
-        match timeout(self.limits.preface_within, self.open(wire)).await {
+    async fn serve(self: &Arc<ListenerState>, wire: ConnectionStream, reserved: bool) {
+        let line = wire.connection.clone();
+        match timeout(self.limits.preface_timeout, self.prepare_connection(wire)).await {
             Ok(Ok((http, kept_out))) => {
                 let mut connection = ConnectionTask::new(self.clone(), line, http, reserved);
-                connection.kept_out = kept_out;
+                connection.is_missing_tls = kept_out;
                 Box::new(connection).run().await;
             }
             // Not an error: the connection was closed before it was established, as load balancer health checks and
@@ -578,13 +591,13 @@ impl Server {
             }
             Ok(Err(error)) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_violation(line.remote, "was closed before its first request", &error);
+                self.log_connection_failure(line.remote, "gRPC connection was closed before its first request", &error);
             }
             Err(_) => {
                 self.metrics.not_http2.fetch_add(1, Ordering::Relaxed);
-                self.log_violation(
+                self.log_connection_failure(
                     line.remote,
-                    "was closed before its first request",
+                    "gRPC connection was closed before its first request",
                     &"timed out waiting for data",
                 );
             }
@@ -593,7 +606,7 @@ impl Server {
 
     /// Counts and logs a connection that exceeds the limit.
     fn reject_over_limit(&self, remote: SocketAddr) {
-        self.metrics.turned_away.fetch_add(1, Ordering::Relaxed);
+        self.metrics.rejected_over_limit.fetch_add(1, Ordering::Relaxed);
         let reason = if self.regular_connection_count() >= self.connections_max() {
             format!(
                 "the limit of {} open connections has been reached (RNACOS_MEMORY, RNACOS_GRPC_CONNECTIONS_MAX)",
@@ -602,32 +615,33 @@ impl Server {
         } else {
             self.files.rejection_message()
         };
-        self.log_violation(remote, "was rejected", &reason);
+        self.log_connection_failure(remote, "gRPC connection was rejected", &reason);
     }
 
-    /// Logs a violation once per minute for each address.
-    fn log_violation(&self, remote: SocketAddr, what: &str, why: &dyn fmt::Display) {
-        if let Some(silent) = self.nonsense.record(remote.ip(), clock::now()) {
-            warn!(%remote, silent, "gRPC connection {what}: {why}");
+    /// Logs a rejected or failed connection, at most once per minute for each address.
+    fn log_connection_failure(&self, remote: SocketAddr, what: &str, reason: &dyn fmt::Display) {
+        if let Some(silent) = self.violation_log_limiter.record(remote.ip(), clock::now()) {
+            warn!(%remote, silent, "{what}: {reason}");
         }
     }
 
     /// Prepares a connection for HTTP/2. The flag is true if only peers may use it, because it is plaintext and clients
     /// must use TLS.
-    async fn open(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
+    async fn prepare_connection(&self, wire: ConnectionStream) -> io::Result<(Http2Connection, bool)> {
         let wire = wire.prepare(self.tls.as_deref()).await?;
         let tls_is_required = self.tls.as_ref().is_some_and(|tls| tls.is_required());
-        let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Clear(_));
-        let http = h2::server::Builder::new()
+        let kept_out = tls_is_required && matches!(wire.kind, ConnectionStreamKind::Plaintext(_));
+        let stream = CorkedStream::new(wire);
+        let protocol = h2::server::Builder::new()
             .max_concurrent_streams(self.limits.streams_max)
             .max_header_list_size(self.limits.header_bytes_max)
             .max_frame_size(FRAME_BYTES)
             .initial_window_size(STREAM_WINDOW_BYTES)
             .initial_connection_window_size(CONNECTION_WINDOW_BYTES)
             .max_send_buffer_size(SEND_BUFFER_BYTES)
-            .max_pending_accept_reset_streams(self.limits.unseen_resets_max)
+            .max_pending_accept_reset_streams(self.limits.pending_resets_max)
             .max_concurrent_reset_streams(50)
-            .handshake(wire)
+            .handshake(stream.clone())
             .await
             .map_err(|error| {
                 if error.is_io() {
@@ -636,7 +650,7 @@ impl Server {
                     io::Error::other(error)
                 }
             })?;
-        Ok((http, kept_out))
+        Ok((Http2Connection { protocol, stream }, kept_out))
     }
 }
 
@@ -650,29 +664,31 @@ pub fn maximize_backlog(listener: &TcpListener) -> io::Result<()> {
 
 /// Guard that keeps a connection in the list while it is open. Removes it on drop, regardless of how its task ends.
 struct OpenConnectionGuard {
-    server: Arc<Server>,
-    line: Arc<ConnectionHandle>,
+    server: Arc<ListenerState>,
+    connection: Arc<ConnectionHandle>,
 }
 
 impl OpenConnectionGuard {
-    fn new(server: Arc<Server>, line: Arc<ConnectionHandle>) -> OpenConnectionGuard {
+    fn new(server: Arc<ListenerState>, connection: Arc<ConnectionHandle>) -> OpenConnectionGuard {
         server.metrics.open.fetch_add(1, Ordering::Relaxed);
-        server.connections().insert(line.id, line.clone());
-        // IMPORTANT: checked after the connection was added to the list, because a shutdown that began earlier did not
-        // notify it.
+        server
+            .lock_connections()
+            .insert(connection.id, connection.clone());
+        // IMPORTANT: the stop signals are checked after the connection was added to the list, because a
+        // shutdown that began earlier did not notify it.
         if server.clients.has_begun() {
-            line.send_command(ConnectionCommand::ClientsGo);
+            connection.send_command(ConnectionCommand::DisconnectClients);
         }
         if server.network.has_begun() {
-            line.send_command(ConnectionCommand::AllGo);
+            connection.send_command(ConnectionCommand::DisconnectAll);
         }
-        OpenConnectionGuard { server, line }
+        OpenConnectionGuard { server, connection }
     }
 }
 
 impl Drop for OpenConnectionGuard {
     fn drop(&mut self) {
-        self.server.connections().remove(&self.line.id);
+        self.server.lock_connections().remove(&self.connection.id);
         self.server.metrics.open.fetch_sub(1, Ordering::Relaxed);
     }
 }
@@ -687,7 +703,7 @@ pub struct GrpcStatus {
 }
 
 /// Responds with a gRPC status and no body ("trailers only").
-pub fn reject(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
+pub fn reject_with_status(mut respond: SendResponse<Bytes>, GrpcStatus { code, message }: GrpcStatus) {
     let mut response = Response::new(());
     let headers = response.headers_mut();
     headers.insert(

@@ -26,7 +26,7 @@ pub const NOT_FOUND_ERROR_PREFIX: &str = "nothing was changed: ";
 /// Prefix of a response line that the command must print to standard error.
 pub const WARNING_PREFIX: &str = "warning: ";
 
-/// A request to the node.
+/// A request from a CLI command to the node that runs on the same data directory.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LocalCommand {
@@ -60,14 +60,14 @@ pub enum LocalCommand {
     Users,
     /// Assign a role to a user.
     Bind {
-        /// The role.
+        /// Name of the role.
         role: String,
-        /// The user.
+        /// Name of the user.
         user: String,
     },
     /// Remove a role from a user, or delete the role.
     Unbind {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The user; `None` to delete the role with its permissions.
         user: Option<String>,
@@ -76,16 +76,16 @@ pub enum LocalCommand {
     Roles,
     /// Grant a permission to a role.
     Grant {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The resource, as `namespace:group:type/name`.
         resource: String,
-        /// `r`, `w` or `rw`.
+        /// The granted actions: `r`, `w` or `rw`.
         actions: String,
     },
     /// Revoke a permission.
     Revoke {
-        /// The role.
+        /// Name of the role.
         role: String,
         /// The resource exactly as it was granted.
         resource: String,
@@ -103,7 +103,7 @@ pub enum LocalCommand {
 }
 
 impl LocalCommand {
-    /// True if the command writes nothing to the log.
+    /// True if the command writes nothing to the raft log.
     pub fn is_read_only(&self) -> bool {
         matches!(
             self,
@@ -117,7 +117,7 @@ impl LocalCommand {
     }
 }
 
-/// The node's response.
+/// The node's response to a local CLI command.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum LocalResponse {
@@ -127,7 +127,7 @@ pub enum LocalResponse {
     Refused(String),
 }
 
-/// Locks the two files for one command. Returns `None` while another command is using them.
+/// Locks the request and response files for one command. Returns `None` while another command is using them.
 ///
 /// # Errors
 /// The directory cannot be opened or locked.
@@ -146,8 +146,8 @@ impl LocalCommand {
     /// # Errors
     /// The directory is not writable.
     pub fn submit(&self, dir: &Path) -> io::Result<()> {
-        remove(&dir.join(RESPONSE_FILE))?;
-        write(dir, REQUEST_FILE, &serde_json::to_string(self)?)
+        remove_if_exists(&dir.join(RESPONSE_FILE))?;
+        write_private_file(dir, REQUEST_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads the pending request, if there is one.
@@ -155,7 +155,7 @@ impl LocalCommand {
     /// # Errors
     /// The file cannot be read or is not a valid request.
     pub fn read_pending(dir: &Path) -> io::Result<Option<LocalCommand>> {
-        let text = read(&dir.join(REQUEST_FILE))?;
+        let text = read_if_exists(&dir.join(REQUEST_FILE))?;
         Ok(text.map(|text| serde_json::from_str(&text)).transpose()?)
     }
 }
@@ -171,25 +171,27 @@ impl LocalResponse {
             return Ok(());
         }
         // The request is removed first: once the response exists, the next command can write its own request.
-        remove(&dir.join(REQUEST_FILE))?;
-        write(dir, RESPONSE_FILE, &serde_json::to_string(self)?)
+        remove_if_exists(&dir.join(REQUEST_FILE))?;
+        write_private_file(dir, RESPONSE_FILE, &serde_json::to_string(self)?)
     }
 
     /// Reads and removes the node's response, if there is one.
     ///
     /// # Errors
     /// The file cannot be read or removed.
-    pub fn take(dir: &Path) -> io::Result<Option<LocalResponse>> {
+    pub fn read_and_remove(dir: &Path) -> io::Result<Option<LocalResponse>> {
         let path = dir.join(RESPONSE_FILE);
-        let Some(text) = read(&path)? else { return Ok(None) };
-        remove(&path)?;
+        let Some(text) = read_if_exists(&path)? else {
+            return Ok(None);
+        };
+        remove_if_exists(&path)?;
         Ok(Some(serde_json::from_str(&text)?))
     }
 }
 
 /// Writes a file that only the owner of the directory can read. The owner is set explicitly, because the command may
 /// run as root and the node as another user.
-fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
+fn write_private_file(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     crate::atomic_file::replace(
         &dir.join(name),
         storage::platform::private_file_options(),
@@ -200,7 +202,7 @@ fn write(dir: &Path, name: &str, text: &str) -> io::Result<()> {
     )
 }
 
-fn read(path: &Path) -> io::Result<Option<String>> {
+fn read_if_exists(path: &Path) -> io::Result<Option<String>> {
     match fs::read_to_string(path) {
         Ok(text) => Ok(Some(text)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -208,7 +210,7 @@ fn read(path: &Path) -> io::Result<Option<String>> {
     }
 }
 
-fn remove(path: &Path) -> io::Result<()> {
+fn remove_if_exists(path: &Path) -> io::Result<()> {
     match fs::remove_file(path) {
         Err(error) if error.kind() != ErrorKind::NotFound => Err(error),
         _ => Ok(()),
@@ -234,18 +236,18 @@ mod tests {
         assert_eq!(LocalCommand::read_pending(dir).unwrap().as_ref(), Some(&request));
         let mode = fs::metadata(dir.join(REQUEST_FILE)).unwrap().mode();
         assert_eq!(mode & 0o777, 0o600);
-        let answer = LocalResponse::Done(vec!["a".to_owned()]);
+        let response = LocalResponse::Done(vec!["a".to_owned()]);
         let other = LocalCommand::Users;
-        answer.write_response(&other, dir).unwrap();
-        assert_eq!(LocalResponse::take(dir).unwrap(), None);
-        answer.write_response(&request, dir).unwrap();
+        response.write_response(&other, dir).unwrap();
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), None);
+        response.write_response(&request, dir).unwrap();
         assert_eq!(LocalCommand::read_pending(dir).unwrap(), None);
-        assert_eq!(LocalResponse::take(dir).unwrap(), Some(answer));
-        assert_eq!(LocalResponse::take(dir).unwrap(), None);
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), Some(response));
+        assert_eq!(LocalResponse::read_and_remove(dir).unwrap(), None);
     }
 
     #[test]
-    fn files_are_locked_for_one_command() {
+    fn only_one_command_can_lock_request_files() {
         let dir = tempfile::tempdir().unwrap();
         let first = try_lock(dir.path()).unwrap();
         assert!(first.is_some() && try_lock(dir.path()).unwrap().is_none());

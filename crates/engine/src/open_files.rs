@@ -1,9 +1,9 @@
 //! The open file limit, which all ports share.
 //!
-//! Each connection uses a file descriptor, as does each table and journal in the data directory. If clients could take
-//! all of them, this node could neither write its log nor accept other nodes. Some descriptors are therefore reserved
-//! for the node itself. The rest are for clients, with a reserved quota for each protocol, so that clients of one
-//! protocol never lock out those of the other, or health checks.
+//! Each connection uses a file descriptor, as does each LSM table and WAL file in the data directory. If clients
+//! could take all of them, this node could neither write its log nor accept other nodes. Some descriptors are
+//! therefore reserved for the node itself. The rest are for clients, with a reserved quota for each protocol, so
+//! that clients of one protocol never lock out those of the other, or health checks.
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
@@ -11,7 +11,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 /// below twice this number, half of the limit is reserved.
 const RESERVED_FILE_DESCRIPTORS: usize = 1_024;
 
-/// Maximum number of connections reserved for each protocol, and the divisor that gives this quota from the total.
+/// Maximum number of connections reserved for each protocol (HTTP and gRPC). The actual quota is a fraction of the
+/// total.
 const PROTOCOL_RESERVE_MAX: usize = 1_024;
 const PROTOCOL_RESERVE_DIVISOR: usize = 8;
 
@@ -26,7 +27,7 @@ pub enum Protocol {
 
 /// Counts the open client connections.
 #[derive(Debug)]
-pub struct OpenFiles {
+pub struct FileDescriptorBudget {
     /// Open file limit of this process; `None` if unlimited.
     limit: Option<usize>,
     open: Mutex<OpenConnectionCounts>,
@@ -39,16 +40,16 @@ struct OpenConnectionCounts {
     grpc: usize,
 }
 
-impl OpenFiles {
-    /// Creates the budget from the open file limit of this process.
-    pub fn for_process() -> Arc<OpenFiles> {
+impl FileDescriptorBudget {
+    /// Creates the connection budget from the open file limit of this process.
+    pub fn for_process() -> Arc<FileDescriptorBudget> {
         let limit = crate::platform::open_files_max();
-        OpenFiles::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
+        FileDescriptorBudget::new(limit.map(|limit| usize::try_from(limit).unwrap_or(usize::MAX)))
     }
 
-    /// Creates the budget from this open file limit; `None` for unlimited.
-    pub fn new(limit: Option<usize>) -> Arc<OpenFiles> {
-        Arc::new(OpenFiles {
+    /// Creates the connection budget from this open file limit; `None` for unlimited.
+    pub fn new(limit: Option<usize>) -> Arc<FileDescriptorBudget> {
+        Arc::new(FileDescriptorBudget {
             limit,
             open: Mutex::default(),
         })
@@ -61,14 +62,14 @@ impl OpenFiles {
         })
     }
 
-    /// Maximum number of connections of one protocol, while the other has few.
+    /// Maximum number of connections of one protocol, if the other protocol stays within its reserved quota.
     pub fn connections_per_protocol_max(&self) -> usize {
         let all = self.connections_max();
         all - (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX)
     }
 
     /// Counts a new connection until the returned guard is dropped. `None` if the connection must be rejected.
-    pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<OpenFile> {
+    pub fn try_acquire(self: &Arc<Self>, protocol: Protocol) -> Option<FileDescriptorPermit> {
         let all = self.connections_max();
         let own = (all / PROTOCOL_RESERVE_DIVISOR).min(PROTOCOL_RESERVE_MAX);
         let open = &mut *self.lock_counts();
@@ -80,7 +81,7 @@ impl OpenFiles {
             return None;
         }
         *mine += 1;
-        Some(OpenFile {
+        Some(FileDescriptorPermit {
             files: Arc::clone(self),
             protocol,
         })
@@ -105,12 +106,12 @@ impl OpenFiles {
 
 /// Guard that counts a connection until it is dropped.
 #[derive(Debug)]
-pub struct OpenFile {
-    files: Arc<OpenFiles>,
+pub struct FileDescriptorPermit {
+    files: Arc<FileDescriptorBudget>,
     protocol: Protocol,
 }
 
-impl Drop for OpenFile {
+impl Drop for FileDescriptorPermit {
     fn drop(&mut self) {
         let mut open = self.files.lock_counts();
         match self.protocol {
@@ -124,7 +125,7 @@ impl Drop for OpenFile {
 mod tests {
     use super::*;
 
-    fn take_all(files: &Arc<OpenFiles>, protocol: Protocol) -> Vec<OpenFile> {
+    fn acquire_all_permits(files: &Arc<FileDescriptorBudget>, protocol: Protocol) -> Vec<FileDescriptorPermit> {
         std::iter::from_fn(|| files.try_acquire(protocol)).collect()
     }
 
@@ -132,11 +133,11 @@ mod tests {
     fn one_protocol_cannot_exhaust_file_descriptors() {
         for (limit, all, own) in [(1_024, 512, 64), (4_096, 3_072, 384), (65_536, 64_512, 1_024)] {
             for (greedy, other) in [(Protocol::Grpc, Protocol::Http), (Protocol::Http, Protocol::Grpc)] {
-                let files = OpenFiles::new(Some(limit));
-                let greedy_ones = take_all(&files, greedy);
+                let files = FileDescriptorBudget::new(Some(limit));
+                let greedy_ones = acquire_all_permits(&files, greedy);
                 assert_eq!(greedy_ones.len(), all - own, "with a limit of {limit}");
                 assert_eq!(files.connections_per_protocol_max(), all - own);
-                let mut others = take_all(&files, other);
+                let mut others = acquire_all_permits(&files, other);
                 assert_eq!(others.len(), own, "with a limit of {limit}");
                 others.pop();
                 assert!(
@@ -150,20 +151,20 @@ mod tests {
 
     #[test]
     fn closed_connections_release_permits() {
-        let files = OpenFiles::new(Some(64));
-        let mut open = take_all(&files, Protocol::Http);
+        let files = FileDescriptorBudget::new(Some(64));
+        let mut open = acquire_all_permits(&files, Protocol::Http);
         assert!(files.try_acquire(Protocol::Http).is_none());
         open.pop();
         open.extend(files.try_acquire(Protocol::Http));
         assert_eq!(open.len(), 28);
         drop(open);
-        assert_eq!(take_all(&files, Protocol::Grpc).len(), 28);
+        assert_eq!(acquire_all_permits(&files, Protocol::Grpc).len(), 28);
     }
 
     #[test]
     fn tiny_and_absent_limits_do_not_panic() {
         for limit in [Some(0), Some(1), Some(2), None, Some(usize::MAX)] {
-            let files = OpenFiles::new(limit);
+            let files = FileDescriptorBudget::new(limit);
             let taken = files.try_acquire(Protocol::Http).is_some();
             assert_eq!(taken, limit != Some(0), "{limit:?}");
         }

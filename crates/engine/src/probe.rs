@@ -1,10 +1,10 @@
 //! Health checks of persistent instances (nacos-protocol.md, "Services over HTTP").
 //!
 //! ```text
-//!   applier ──what the replicated state says──▶ ProbeSchedule (a value: what is due, what was found)
-//!                                                │ due              ▲ found
+//!   applier ─────replicated state changes─────▶ ProbeSchedule (due times and results)
+//!                                                │ due              ▲ result
 //!                                                ▼                  │
-//!                              Guard (is the address allowed?) ─▶ ask (TCP, HTTP)
+//!                       AddressGuard (is the address allowed?) ─▶ Prober (TCP, HTTP)
 //!                                                │
 //!                                                └─ changes of health, in batches ─▶ the log
 //! ```
@@ -17,14 +17,14 @@
 //! This module does not know which node is responsible or how the log is written (the caller provides both), nor what
 //! readers see.
 
-mod guard;
+mod address_guard;
 mod prober;
 mod runner;
 mod schedule;
 
-pub use guard::AddressGuard;
+pub use address_guard::AddressGuard;
 pub use prober::Prober;
-pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, Probes, ProbesParts, ReportHealthChanges};
+pub use runner::{AllowedChecks, CONCURRENT_CHECKS_MAX, ProbeRunner, ProbeRunnerParams, ReportHealthChanges};
 pub use schedule::{CheckFailure, InstanceKey, LastCheck, Probe, ProbeResult, ProbeSchedule};
 
 #[cfg(test)]

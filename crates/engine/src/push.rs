@@ -2,7 +2,7 @@
 //!
 //! ```text
 //!  applier thread            pusher task                          waiting client
-//!  ConfigPush::on_change ──▶ due configs ──▶ ConfigWatcher::mark ──▶ ConfigWatcher::due
+//!  ConfigPush::on_change ──▶ due configs ──▶ ConfigWatcher::mark ──▶ ConfigWatcher::wait_for_changes
 //!    (O(1) per change)        (once per watcher)      (coalesced per config)
 //! ```
 //!
@@ -18,8 +18,8 @@
 //! every later change finds the client registered.
 //!
 //! Clients with a persistent connection acknowledge each push. [`Outbox`] stores the pushes that are unsent or
-//! unacknowledged, [`RunningPushes`] those in progress, and [`Reminders`] those that were acknowledged but whose config
-//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`NewClient`]
+//! unacknowledged, [`InFlightPushes`] those in progress, and [`RenotifySchedule`] those that were acknowledged but whose config
+//! was not read since. [`FuzzyPush`] does for name patterns what [`ConfigPush`] does for single configs. A [`ClientWithoutListeners`]
 //! is a client that has not registered its listeners yet.
 //!
 //! This module does not know which response a change requires for which client (`service::config::listen`), wire
@@ -27,32 +27,34 @@
 
 mod config;
 mod config_watcher;
+mod dirty_set;
 mod fuzzy;
 mod listeners;
-mod marks;
 mod naming;
 mod new_clients;
 mod outbox;
 mod pacing;
 mod patterns;
-mod reminders;
-mod running_pushes;
+mod renotify;
+mod in_flight;
+mod subscription_storm;
 mod udp;
 mod watch;
 
 pub use config::{ConfigPush, TooManyWatches};
 pub use config_watcher::ConfigWatcher;
+pub use dirty_set::{DirtySet, ItemSelection, DirtyItems};
 pub use fuzzy::{FuzzyPush, FuzzyWatcher, FuzzyWatcherChanges};
-pub use listeners::{Listeners, Slot, WATCH_BYTES, WatchedName, WatcherId};
-pub use marks::{DirtyMarks, ItemSelection, MarkedItems};
+pub use listeners::{WatchIndex, Slot, WATCH_BYTES, WatchedName, WatcherId};
 pub use naming::{
-    NamingClientInfo, NamingPush, NamingWatch, NamingWatcher, TooManySubscriptions, WatcherTask,
+    NamingClientInfo, NamingPush, ClientSubscriptions, NamingWatcher, TooManySubscriptions, WatcherTask,
 };
-pub use new_clients::NewClient;
+pub use new_clients::ClientWithoutListeners;
 pub use outbox::{Outbox, PushFailureAction, PushRetryPolicy};
-pub use pacing::{Pacing, coalescing_window};
+pub use pacing::{PushPacer, coalescing_window};
 pub use patterns::{FuzzyIndex, FuzzyPattern, MATCHES_MAX, SearchId, TooManyPatterns};
-pub use reminders::Reminders;
-pub use running_pushes::RunningPushes;
+pub use renotify::RenotifySchedule;
+pub use in_flight::InFlightPushes;
+pub use subscription_storm::STORM_DELAY_MAX;
 pub use udp::{UdpClientInfo, UdpNotification, UdpPush, UdpTarget};
-pub use watch::Watch;
+pub use watch::ClientConfigWatches;

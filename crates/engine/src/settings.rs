@@ -1,8 +1,8 @@
 //! Server settings. The order of precedence is: flag, environment, env file, default. All values are validated before
 //! the server starts, and all errors are reported together.
 //!
-//! The sources are plain maps, so tests can use them without a process. Only [`environment`] and [`read_file`] use the real
-//! ones.
+//! The sources are plain maps, so tests can use them without a process. Only [`environment`] and
+//! [`read_file`] use the real environment and file system.
 
 mod access;
 mod dns;
@@ -10,7 +10,7 @@ mod env_file;
 mod external_auth;
 mod nacos;
 mod proxy;
-mod quotes;
+mod quoted_values;
 mod reading;
 mod service_links;
 mod sources;
@@ -31,13 +31,14 @@ pub use self::env_file::{EnvFile, MalformedLine, parse as parse_env_file, strip_
 pub use self::external_auth::{
     CALLBACK_PATHS, Company, GroupRoles, Ldap, LdapLogin, LdapUrl, Oidc, Provider, StoredSecret,
 };
-pub use self::nacos::nacos_markdown;
+pub use self::nacos::nacos_variables_markdown;
 pub use self::proxy::{DirectHosts, Proxy};
 pub use self::sources::{CLI_VARIABLES, Mistake, Mistakes, Sources, ValueSource};
 pub use self::table::{
-    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, markdown, unsupported_markdown,
+    SETTINGS, Setting, UNSUPPORTED_VARIABLES, UnsupportedVariable, find, settings_markdown,
+    unsupported_variables_markdown,
 };
-pub use self::value::{Secret, boolean, host_port, interval};
+pub use self::value::{Secret, parse_boolean, parse_host_port, parse_interval};
 use crate::tls::peer::PeerTls;
 use domain::model::Subnet;
 
@@ -73,7 +74,7 @@ pub struct Settings {
     pub access: Access,
     /// Logging, timeouts and metrics.
     pub operation: Operation,
-    /// Messages about settings carried over from Nacos or an earlier version that the operator should change.
+    /// Warnings about settings carried over from Nacos or an earlier version that the operator should change.
     pub carried: Vec<String>,
 }
 
@@ -96,15 +97,15 @@ pub struct Network {
     pub connections_max: usize,
     /// Maximum number of gRPC client connections. The default decreases as configs use more memory.
     pub grpc_connections_max: usize,
-    /// Whether large gRPC messages are compressed for clients that offer it.
+    /// Whether large gRPC messages are compressed for clients that support compression.
     pub compress: bool,
     /// Proxies and NAT gateways whose headers with the client's address are trusted.
     pub trusted_proxies: Vec<Subnet>,
-    /// Cross-site origins whose pages may write without a login.
+    /// Cross-site origins whose pages may write without authentication.
     pub allowed_origins: Vec<String>,
     /// Host names that the HTTP server accepts; empty for all.
     pub allowed_hosts: Vec<String>,
-    /// Whether names may only contain the characters allowed by Nacos.
+    /// Whether namespace, service and group names may only contain the characters allowed by Nacos.
     pub param_check: bool,
     /// PEM files with certificate chain and key of the gRPC port; `None` for no TLS.
     pub grpc_tls: Option<(PathBuf, PathBuf)>,
@@ -142,7 +143,7 @@ pub struct Storage {
     pub retention_interval: Duration,
     /// Automatic backups.
     pub backups: Option<Backups>,
-    /// Token with which the scripts of r-nacos can request a backup.
+    /// Token with which backup scripts written for r-nacos authenticate.
     pub backup_token: Option<Secret>,
 }
 
@@ -234,7 +235,7 @@ pub struct Naming {
     /// Networks of proxies. If a proxy fails, the instances behind it are retained until their clients have
     /// reconnected.
     pub keep_lost: Vec<Subnet>,
-    /// Whether empty services with settings are kept.
+    /// Whether services without instances are kept if they were created explicitly or have settings.
     pub keep_empty_services: bool,
     /// Maximum size in characters of the metadata of an instance, a cluster or a service.
     pub metadata_max: usize,
@@ -325,8 +326,8 @@ pub enum LogFormat {
 
 /// The settings of a node, with the warnings for its operator.
 #[derive(Clone, Debug)]
-pub struct Loaded {
-    /// The settings.
+pub struct LoadedSettings {
+    /// The validated server settings.
     pub settings: Settings,
     /// Warnings about unknown names and settings without effect. They are logged after logging has started. They
     /// exclude those in [`Settings::carried`], which the running server repeats.
@@ -345,7 +346,7 @@ pub fn read(
     environment: BTreeMap<String, String>,
     file: Option<&Path>,
     read_file: impl Fn(&Path) -> io::Result<Vec<u8>>,
-) -> Result<Loaded, Mistakes> {
+) -> Result<LoadedSettings, Mistakes> {
     let mut sources = Sources::new(flags, environment);
     sources.add_file(file, &read_file);
     sources.detect_existing_data(|dir| {
@@ -360,7 +361,7 @@ pub fn read(
         printed.push_str(&format!("# warning: {warning}\n"));
     }
     sources.finish()?;
-    Ok(Loaded {
+    Ok(LoadedSettings {
         settings,
         warnings,
         printed,

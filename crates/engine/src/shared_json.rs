@@ -24,9 +24,9 @@ use tokio::sync::{OnceCell, Semaphore};
 
 pub use string_cache::JsonStringCache;
 
-/// Minimum size at which JSON is shared and may be compressed.
+/// Minimum size at which encoded JSON is shared between responses and may be compressed.
 pub const SHARED_JSON_BYTES_MIN: usize = 32 << 10;
-/// Inputs below this size take about a millisecond, and are processed on the caller's thread.
+/// Inputs below this size take about a millisecond to encode or compress, and are processed on the caller's thread.
 const INLINE_WORK_BYTES: usize = 128 << 10;
 /// Compression level. Higher levels take several times as long, and barely shrink instance lists.
 const COMPRESSION_LEVEL: u32 = 2;
@@ -36,7 +36,7 @@ const GZIP_HEADER: [u8; 10] = [0x1f, 0x8b, 8, 0, 0, 0, 0, 0, 0, 0xff];
 /// Limits the threads of this process that encode or compress. Additional work waits for a permit.
 static ENCODING_PERMITS: Semaphore = Semaphore::const_new(2);
 
-/// A JSON value: an optional large shared prefix, and the rest. Cloning copies no data.
+/// A JSON value: an optional large shared prefix, and a suffix. Cloning copies no data.
 #[derive(Clone, Debug)]
 pub struct SharedJson {
     large: Option<Arc<SharedPrefix>>,
@@ -46,7 +46,7 @@ pub struct SharedJson {
 #[derive(Debug)]
 struct SharedPrefix {
     plain: Bytes,
-    /// Set when the first client needs it; `None` if compression saves too little.
+    /// The compressed prefix, computed on first use; `None` if compression saves too little.
     compressed: OnceCell<Option<CompressedPrefix>>,
 }
 
@@ -59,14 +59,15 @@ struct CompressedPrefix {
 }
 
 impl From<Bytes> for SharedJson {
-    /// JSON that is never compressed.
+    /// Creates a JSON value that is never compressed.
     fn from(rest: Bytes) -> SharedJson {
         SharedJson { large: None, rest }
     }
 }
 
 impl SharedJson {
-    /// Creates JSON whose first `shared_bytes` stay the same when [`SharedJson::with_rest`] replaces the others.
+    /// Creates a JSON value whose first `shared_bytes` are the shared prefix, which [`SharedJson::with_suffix`]
+    /// keeps.
     pub fn new(mut json: Bytes, shared_bytes: usize) -> SharedJson {
         let large = (shared_bytes >= SHARED_JSON_BYTES_MIN).then(|| {
             Arc::new(SharedPrefix {
@@ -77,9 +78,9 @@ impl SharedJson {
         SharedJson { large, rest: json }
     }
 
-    /// Returns the same shared prefix with a different rest.
+    /// Returns the same shared prefix with a different suffix.
     #[must_use]
-    pub fn with_rest(&self, rest: Bytes) -> SharedJson {
+    pub fn with_suffix(&self, rest: Bytes) -> SharedJson {
         SharedJson {
             large: self.large.clone(),
             rest,
@@ -92,7 +93,7 @@ impl SharedJson {
     }
 
     /// Everything after the shared prefix.
-    pub fn rest(&self) -> &Bytes {
+    pub fn suffix(&self) -> &Bytes {
         &self.rest
     }
 
@@ -101,7 +102,7 @@ impl SharedJson {
         self.shared_prefix().map_or(0, Bytes::len) + self.rest.len()
     }
 
-    /// Returns the value as contiguous bytes. This copies a large value that has a rest.
+    /// Returns the value as contiguous bytes. This copies a large value that has a suffix.
     pub fn into_bytes(self) -> Bytes {
         match self.shared_prefix() {
             Some(large) if self.rest.is_empty() => large.clone(),
@@ -142,7 +143,7 @@ impl SharedJson {
 
         let mut end = Vec::with_capacity(tail.len() + 32);
         append_stored_blocks(&mut end, tail);
-        // An empty stored block that is marked as the last.
+        // An empty, uncompressed deflate block that is marked as final.
         end.extend_from_slice(&[1, 0, 0, 0xff, 0xff]);
         end.extend_from_slice(&crc.sum().to_le_bytes());
         end.extend_from_slice(&crc.amount().to_le_bytes());
@@ -155,7 +156,7 @@ impl SharedJson {
         Some([beginning.into(), shared.blocks.clone(), end.into()])
     }
 
-    /// True while a clone or a message refers to the shared bytes. Only for a value without a rest.
+    /// True while a clone or a message refers to the shared bytes. Only for a value without a suffix.
     fn is_in_use(&self) -> bool {
         self.large.as_ref().is_some_and(|large| {
             let compressed = large.compressed.get().and_then(Option::as_ref);
@@ -228,7 +229,7 @@ mod tests {
     }
 
     /// Decompresses the message in a frame. The decoder verifies the checksum and the length, and reads only one
-    /// member.
+    /// gzip member.
     fn decompress(pieces: &[Bytes]) -> Vec<u8> {
         let frame = pieces.concat();
         let (prefix, member) = frame.split_at(PREFIX_BYTES);
@@ -240,10 +241,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn per_client_bytes_wrap_shared_blocks() {
+    async fn gzip_frame_combines_per_client_bytes_with_shared_prefix() {
         for json in [sample_instance_list(2_000), sample_instance_list(20_000)] {
             assert!(json.needs_compression() && json.gzip_frame(b"00000", b"").is_none());
-            let later = json.with_rest("8]".into());
+            let later = json.with_suffix("8]".into());
             later.compress().await;
             assert!(!json.needs_compression());
             let plain = json.shared_prefix().expect("a large list");

@@ -9,10 +9,10 @@
 //!
 //! All files are read by [`Reloadable`], which keeps the previous value while new files are invalid.
 
-mod pair;
+mod key_pair;
 pub mod peer;
 mod reloadable;
-mod saved_copies;
+mod fallback_copies;
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -29,8 +29,8 @@ use tokio_rustls::rustls::{self, ServerConfig};
 use tokio_rustls::server::TlsStream;
 use tracing::error;
 
-pub use self::pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
-use self::peer::AnyClientCertificate;
+pub use self::key_pair::{Certificate, CertificateKeyPair, ClientCaBundle, TlsError};
+use self::peer::AcceptAnyClientCertificate;
 pub use self::reloadable::Reloadable;
 use crate::clock;
 
@@ -71,7 +71,7 @@ impl Protocol {
 /// File name of the saved copy of the client CA certificates.
 const CLIENT_CA_COPY_NAME: &str = "clients";
 
-fn saved_copy_path(dir: &Path, name: &str) -> PathBuf {
+fn fallback_copy_path(dir: &Path, name: &str) -> PathBuf {
     dir.join(format!("certificate-{name}"))
 }
 
@@ -83,19 +83,19 @@ pub struct Tls {
     pair: Arc<Reloadable<CertificateKeyPair>>,
     clients: Option<Arc<Reloadable<ClientCaBundle>>>,
     /// Built from the current certificates, and rebuilt when they change.
-    configs: ArcSwap<Configs>,
+    configs: ArcSwap<RustlsConfigs>,
     /// Whether clients must use TLS.
     required: bool,
 }
 
 /// The rustls configurations, and the values from which they were built.
 #[derive(Debug)]
-struct Configs {
+struct RustlsConfigs {
     pair: Arc<CertificateKeyPair>,
     clients: Option<Arc<ClientCaBundle>>,
     /// Configuration for client connections.
     strict: Arc<ServerConfig>,
-    /// For connections that may come from a node: it may present any certificate, or none.
+    /// Configuration for connections that may come from a cluster peer, which may present any certificate, or none.
     lenient: Arc<ServerConfig>,
 }
 
@@ -106,11 +106,11 @@ pub struct ActiveCertificate {
     pub port: &'static str,
     /// Whether this is a CA certificate for verifying clients.
     pub is_authority: bool,
-    /// The file from which it was read.
+    /// The file from which the certificate was read.
     pub file: PathBuf,
     /// Position of the certificate in the file, starting at 1.
     pub place: usize,
-    /// The certificate.
+    /// Subject and validity period of the certificate.
     pub certificate: Certificate,
 }
 
@@ -119,7 +119,8 @@ pub struct ActiveCertificate {
 pub struct AcceptedTls {
     /// The connection.
     pub stream: TlsStream<TcpStream>,
-    /// Whether clients may use the connection. Otherwise only nodes may, because it has no valid client certificate.
+    /// Whether clients may use the connection. Otherwise only cluster peers may, because it has no valid client
+    /// certificate.
     pub is_for_clients: bool,
 }
 
@@ -137,9 +138,9 @@ impl Tls {
     /// # Errors
     /// Same as [`Tls::load`], if no last known good copy of these files was saved.
     pub fn load_with_fallback(files: Files, protocol: Protocol, dir: Option<&Path>) -> Result<Tls, TlsError> {
-        let kept = |name: &str, files: &[PathBuf], why: &TlsError| {
-            let contents = saved_copies::load(&saved_copy_path(dir?, name), files)?;
-            error!("failed to load the TLS files; using the saved copy of the previous ones: {why}");
+        let kept = |name: &str, files: &[PathBuf], reason: &TlsError| {
+            let contents = fallback_copies::load(&fallback_copy_path(dir?, name), files)?;
+            error!("failed to load the TLS files; using the saved copy of the previous ones: {reason}");
             Some(contents)
         };
         let pair = vec![files.certificates.clone(), files.key.clone()];
@@ -147,14 +148,14 @@ impl Tls {
         let pair = Reloadable::load_with_fallback(
             pair.clone(),
             move || CertificateKeyPair::read(&read.certificates, &read.key),
-            |why| CertificateKeyPair::decode(kept(protocol.name(), &pair, why)?.try_into().ok()?).ok(),
+            |reason| CertificateKeyPair::decode(kept(protocol.name(), &pair, reason)?.try_into().ok()?).ok(),
         )?;
         let clients = files.client_authorities.clone().map(|file| {
             let files = vec![file.clone()];
             let loaded = Reloadable::load_with_fallback(
                 files.clone(),
                 move || ClientCaBundle::read(&file),
-                |why| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, why)?.pop()?).ok(),
+                |reason| ClientCaBundle::decode(kept(CLIENT_CA_COPY_NAME, &files, reason)?.pop()?).ok(),
             );
             loaded.map(Arc::new)
         });
@@ -182,7 +183,7 @@ impl Tls {
     ) -> Result<Tls, TlsError> {
         let authorities = clients.as_ref().map(|clients| clients.get());
         Ok(Tls {
-            configs: ArcSwap::from_pointee(Configs::from_certificates(pair.get(), authorities, protocol)?),
+            configs: ArcSwap::from_pointee(RustlsConfigs::from_certificates(pair.get(), authorities, protocol)?),
             files,
             protocol,
             pair,
@@ -243,7 +244,7 @@ impl Tls {
         failed.collect()
     }
 
-    /// The certificate and key. All other users of them must get them from here.
+    /// The current certificate and key. Other code must get them here instead of reading the files.
     pub fn key_pair(&self) -> &Arc<Reloadable<CertificateKeyPair>> {
         &self.pair
     }
@@ -265,13 +266,13 @@ impl Tls {
 
     /// Saves copies of the files in use in `dir`, for [`Tls::load_with_fallback`]. Blocks on disk I/O.
     pub fn save_copies(&self, dir: &Path) {
-        saved_copies::store(
-            &saved_copy_path(dir, self.protocol.name()),
+        fallback_copies::store(
+            &fallback_copy_path(dir, self.protocol.name()),
             &self.pair.get().contents,
         );
         if let Some(clients) = &self.clients {
-            saved_copies::store(
-                &saved_copy_path(dir, CLIENT_CA_COPY_NAME),
+            fallback_copies::store(
+                &fallback_copy_path(dir, CLIENT_CA_COPY_NAME),
                 std::slice::from_ref(&clients.get().contents),
             );
         }
@@ -279,7 +280,7 @@ impl Tls {
 
     /// Deletes the copies that [`Tls::save_copies`] has saved for a port. Blocks on disk I/O.
     pub fn delete_copies(dir: &Path, protocol: Protocol) {
-        saved_copies::delete(&saved_copy_path(dir, protocol.name()));
+        fallback_copies::delete(&fallback_copy_path(dir, protocol.name()));
     }
 
     /// Accepts TLS on a connection whose client has begun a TLS handshake.
@@ -291,7 +292,7 @@ impl Tls {
         acceptor.accept(stream).await
     }
 
-    /// Like [`Tls::accept`], for a port that nodes use too.
+    /// Like [`Tls::accept`], for a port that cluster peers use too.
     ///
     /// # Errors
     /// The handshake fails.
@@ -305,8 +306,8 @@ impl Tls {
             });
         };
         let start = LazyConfigAcceptor::new(Acceptor::default(), stream).await?;
-        // Clients can use this name too, for example as the name of a Kubernetes Service. Their certificate is
-        // therefore verified after the handshake.
+        // Clients can use the peer server name (SNI) too, for example as the name of a Kubernetes Service.
+        // Their certificate is therefore verified after the handshake.
         let may_be_node = start.client_hello().server_name() == Some(peer::PEER_SERVER_NAME);
         if !may_be_node {
             let stream = start.into_stream(configs.strict.clone()).await?;
@@ -334,14 +335,14 @@ impl Tls {
     }
 
     /// The rustls configurations for the current certificates.
-    fn configs(&self) -> Arc<Configs> {
+    fn configs(&self) -> Arc<RustlsConfigs> {
         let configs = self.configs.load_full();
         let pair = self.pair.get();
         let clients = self.clients.as_ref().map(|clients| clients.get());
-        if configs.match_certificates(&pair, clients.as_ref()) {
+        if configs.uses_certificates(&pair, clients.as_ref()) {
             return configs;
         }
-        match Configs::from_certificates(pair, clients, self.protocol) {
+        match RustlsConfigs::from_certificates(pair, clients, self.protocol) {
             Ok(new) => {
                 let new = Arc::new(new);
                 self.configs.store(new.clone());
@@ -353,8 +354,8 @@ impl Tls {
     }
 }
 
-impl Configs {
-    fn match_certificates(
+impl RustlsConfigs {
+    fn uses_certificates(
         &self,
         pair: &Arc<CertificateKeyPair>,
         clients: Option<&Arc<ClientCaBundle>>,
@@ -370,7 +371,7 @@ impl Configs {
         pair: Arc<CertificateKeyPair>,
         clients: Option<Arc<ClientCaBundle>>,
         protocol: Protocol,
-    ) -> Result<Configs, TlsError> {
+    ) -> Result<RustlsConfigs, TlsError> {
         let config = |verifier: Arc<dyn ClientCertVerifier>| -> Result<Arc<ServerConfig>, rustls::Error> {
             let mut config = ServerConfig::builder_with_provider(Arc::new(ring::default_provider()))
                 .with_safe_default_protocol_versions()?
@@ -388,11 +389,11 @@ impl Configs {
                 (any.clone(), any)
             }
             Some(authorities) => {
-                let any = AnyClientCertificate::from_client_verifier(authorities.verifier.clone());
+                let any = AcceptAnyClientCertificate::from_client_verifier(authorities.verifier.clone());
                 (config(authorities.verifier.clone())?, config(Arc::new(any))?)
             }
         };
-        Ok(Configs {
+        Ok(RustlsConfigs {
             pair,
             clients,
             strict,

@@ -1,9 +1,10 @@
 //! Keeps the cluster alive while clients saturate the worker queues.
 //!
-//! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's connection.
-//! Under overload, each of them waits behind thousands of client tasks, and the followers start an election. A
-//! dedicated runtime would prevent that, but every write would then switch threads several times. These tasks therefore
-//! run on the workers like any other, and a spare thread polls them only when they have waited there for too long.
+//! A heartbeat passes through several tasks: the node loop, the sending task for the peer, and the peer's
+//! connection. Under overload, each of them waits behind thousands of client tasks, and the followers start
+//! an election. A dedicated runtime would prevent that, but every write would then switch threads several
+//! times. These tasks therefore run on the workers like any other, and a standby thread polls them only when
+//! they have waited there for too long.
 
 use std::future::poll_fn;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -15,39 +16,40 @@ use std::time::Duration;
 
 use tokio::runtime::{Handle, RuntimeFlavor};
 
-/// Interval at which the spare thread checks the tasks. It takes over if a task is ready at two consecutive checks, and
-/// no worker has polled it in between.
+/// Interval at which the standby thread checks the tasks. It takes over if a task is ready at two consecutive
+/// checks, and no worker has polled it in between.
 const STARVATION_CHECK_INTERVAL: Duration = Duration::from_millis(50);
-/// Number of rounds in which the spare thread then polls all ready tasks, and the pause between rounds.
+/// Number of rounds in which the standby thread polls all ready tasks after detecting starvation, and the
+/// pause between rounds.
 const SPARE_POLL_ROUNDS: usize = 500;
 const SPARE_POLL_INTERVAL: Duration = Duration::from_millis(2);
 
-/// The urgent tasks of this process: a few for each node and peer.
-static TASKS: Mutex<Vec<Weak<UrgentTask>>> = Mutex::new(Vec::new());
+/// The high-priority raft tasks of this process: a few for each node and peer.
+static TASKS: Mutex<Vec<Weak<PriorityTask>>> = Mutex::new(Vec::new());
 static SPARE_THREAD: Once = Once::new();
 
-struct UrgentTask {
-    /// `None` once the work has completed.
+struct PriorityTask {
+    /// The wrapped future; `None` once it has completed.
     work: Mutex<Option<Pin<Box<dyn Future<Output = ()> + Send>>>>,
     runtime: Handle,
-    /// Wakes the runtime task that awaits the work.
+    /// Wakes the runtime task that awaits the wrapped future.
     worker: Mutex<Waker>,
-    /// Whether the task was woken since its last poll, and whether the spare thread has seen that.
+    /// Whether the task was woken since its last poll, and whether the standby thread has seen that.
     is_ready: AtomicBool,
     was_seen: AtomicBool,
 }
 
-/// Runs `work`, which the spare thread polls whenever the workers starve it. If it panics on that thread, it ends.
+/// Runs `work`. The standby thread polls it whenever the workers starve it; a panic on that thread ends it.
 ///
 /// # Cancel safety
 /// Dropping the future drops `work`.
-pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
+pub async fn run_with_priority(work: impl Future<Output = ()> + Send + 'static) {
     let (work, runtime) = (Box::pin(work), Handle::current());
     // A single-threaded runtime may run in virtual time, and its owner does not expect a second thread.
     if runtime.runtime_flavor() != RuntimeFlavor::MultiThread {
         return work.await;
     }
-    let owner = UrgentTaskGuard(Arc::new(UrgentTask {
+    let owner = PriorityTaskGuard(Arc::new(PriorityTask {
         work: Mutex::new(Some(work)),
         runtime,
         worker: Mutex::new(Waker::noop().clone()),
@@ -58,7 +60,7 @@ pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
     SPARE_THREAD.call_once(|| {
         if let Err(error) = std::thread::Builder::new()
             .name("urgent".to_owned())
-            .spawn(run_spare_thread)
+            .spawn(run_standby_thread)
         {
             tracing::warn!(%error, "failed to start the standby thread for Raft tasks: a flood of requests may cause a leader election");
         }
@@ -70,21 +72,21 @@ pub async fn run_urgent(work: impl Future<Output = ()> + Send + 'static) {
     .await;
 }
 
-/// Guard that drops the work. The work owns wakers of its own task, so nothing else would drop it.
-struct UrgentTaskGuard(Arc<UrgentTask>);
+/// Guard that drops the wrapped future. The future owns wakers of its own task, so nothing else would drop it.
+struct PriorityTaskGuard(Arc<PriorityTask>);
 
-impl Drop for UrgentTaskGuard {
+impl Drop for PriorityTaskGuard {
     fn drop(&mut self) {
         *lock(&self.0.work) = None;
     }
 }
 
-impl UrgentTask {
+impl PriorityTask {
     fn poll(self: &Arc<Self>) -> Poll<()> {
         let mut work = lock(&self.work);
         self.was_seen.store(false, SeqCst);
         self.is_ready.store(false, SeqCst);
-        // Taken out while it is polled, so that it is not polled again after a panic.
+        // The future is taken out while it is polled, so that it is not polled again after a panic.
         let Some(mut polled) = work.take() else {
             return Poll::Ready(());
         };
@@ -95,7 +97,7 @@ impl UrgentTask {
     }
 }
 
-impl Wake for UrgentTask {
+impl Wake for PriorityTask {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -106,8 +108,8 @@ impl Wake for UrgentTask {
     }
 }
 
-/// Main loop of the spare thread. It runs until the process exits.
-fn run_spare_thread() {
+/// Main loop of the standby thread. It runs until the process exits.
+fn run_standby_thread() {
     loop {
         std::thread::sleep(STARVATION_CHECK_INTERVAL);
         let overdue = ready_tasks()
@@ -129,7 +131,7 @@ fn run_spare_thread() {
     }
 }
 
-fn ready_tasks() -> Vec<Arc<UrgentTask>> {
+fn ready_tasks() -> Vec<Arc<PriorityTask>> {
     let mut tasks = lock(&TASKS);
     tasks.retain(|task| task.strong_count() > 0);
     let living = tasks.iter().filter_map(Weak::upgrade);

@@ -1,15 +1,15 @@
 //! Answers DNS queries for one zone, without sockets and without a clock: bytes in, bytes out.
 //!
-//! The caller resolves names ([`Lookup`]). Only the zone apex and the names of addresses are answered by this module
-//! alone. No query is ever sent to another server.
+//! The caller resolves names ([`Lookup`]). Only the zone apex and names that encode an IP address are
+//! answered by this module alone. No query is ever sent to another server.
 //!
 //! `hickory-proto` parses queries and writes headers. Records are written here (`reply`): its encoder allocates for
 //! each label, and cannot determine in advance how many records fit.
 
 #![deny(clippy::unwrap_used, clippy::indexing_slicing)]
 
-mod budget;
 mod question;
+mod rate_limit;
 mod reply;
 mod srv;
 
@@ -19,8 +19,8 @@ use hickory_proto::op::{OpCode, ResponseCode};
 use hickory_proto::rr::{DNSClass, RecordType};
 use rand::seq::{SliceRandom as _, index};
 
-pub use self::budget::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::question::Question;
+pub use self::rate_limit::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR};
 use self::reply::Reply;
 use crate::metrics::DnsOutcome as Outcome;
 use domain::model::dns::{self, AddressLabel};
@@ -46,7 +46,7 @@ pub struct Zone {
 /// The transport over which a query arrived.
 #[derive(Debug)]
 pub enum Transport<'a> {
-    /// The client's address may be spoofed.
+    /// A query over UDP, whose source address may be spoofed.
     Udp {
         /// Rate-limits large responses to each address.
         budgets: &'a mut AddressRateLimits,
@@ -60,14 +60,14 @@ pub enum Transport<'a> {
 /// Result of the caller's lookup of a name.
 #[derive(Clone, Debug)]
 pub enum Lookup {
-    /// The entry for the name.
+    /// The DNS data found for the queried name.
     Found(DnsEntry),
-    /// This node cannot resolve the name, because it is lagging or waiting for clients.
+    /// This node cannot resolve the name, because it is lagging or waiting for clients to register again.
     Unavailable,
     /// This node cannot resolve the name, because it is starting or stopping. It sends no response: after `SERVFAIL`,
     /// CoreDNS and nginx do not try another node.
     Absent,
-    /// No namespace is served.
+    /// DNS is not enabled for any namespace.
     Closed,
 }
 
@@ -82,7 +82,7 @@ pub struct ResponseBuffers {
 
 impl ResponseBuffers {
     /// The last response; empty if the message was dropped.
-    pub fn answer(&self) -> &[u8] {
+    pub fn last_response(&self) -> &[u8] {
         &self.bytes
     }
 }
@@ -106,7 +106,7 @@ impl Zone {
     pub fn answer(
         &self,
         message: &[u8],
-        asker: IpAddr,
+        client_ip: IpAddr,
         transport: Transport<'_>,
         scratch: &mut ResponseBuffers,
         look_up: impl FnOnce(&str) -> Lookup,
@@ -124,7 +124,7 @@ impl Zone {
         let mut answering = ResponseBuilder {
             zone: self,
             kind: question.query.query_type(),
-            asker: asker.to_canonical(),
+            client_ip: client_ip.to_canonical(),
             is_udp,
             is_dropped: false,
             reply: Reply::begin(&question, bytes_max, &mut scratch.bytes),
@@ -142,9 +142,11 @@ impl Zone {
             scratch.bytes.clear();
             return outcome;
         }
-        let ResponseBuilder { mut reply, asker, .. } = answering;
+        let ResponseBuilder {
+            mut reply, client_ip, ..
+        } = answering;
         if let Transport::Udp { budgets, now_ms } = transport
-            && !budgets.try_charge_response(now_ms, asker, message.len(), reply.size_bytes())
+            && !budgets.try_charge_response(now_ms, client_ip, message.len(), reply.size_bytes())
         {
             reply.drop_records();
             outcome = Outcome::Limited;
@@ -172,7 +174,7 @@ fn rejection_code(question: &Question) -> Option<ResponseCode> {
 struct ResponseBuilder<'a> {
     zone: &'a Zone,
     kind: RecordType,
-    asker: IpAddr,
+    client_ip: IpAddr,
     is_udp: bool,
     is_dropped: bool,
     reply: Reply<'a>,
@@ -191,11 +193,11 @@ impl ResponseBuilder<'_> {
             }
         } else {
             match look_up(name) {
-                Lookup::Found(DnsEntry::Service(service) | DnsEntry::Ports(service))
+                Lookup::Found(DnsEntry::Service(service) | DnsEntry::Srv(service))
                     if self.kind == RecordType::SRV =>
                 {
                     let ports = &service.targets().ports;
-                    let is_whole = self.srv.write(self.zone, ports, self.asker, &mut self.reply);
+                    let is_whole = self.srv.write(self.zone, ports, self.client_ip, &mut self.reply);
                     // Over TCP the truncation flag would make resolvers discard the only response that they can get.
                     if !is_whole && self.is_udp {
                         self.reply.mark_truncated();
@@ -206,10 +208,12 @@ impl ResponseBuilder<'_> {
                     self.write_address_records(RecordType::A, &service.targets().v4);
                     self.write_address_records(RecordType::AAAA, &service.targets().v6);
                 }
-                Lookup::Found(DnsEntry::Ports(_) | DnsEntry::Above) => {}
-                // This name exists, because the names of addresses are its subdomains.
+                Lookup::Found(DnsEntry::Srv(_) | DnsEntry::EmptyNonTerminal) => {}
+                // The name exists without records, because the names that encode IP addresses are its subdomains.
                 _ if name == dns::ADDRESS_PARENT_LABEL => {}
-                Lookup::Found(DnsEntry::Missing) => return self.reply.write_negative(ResponseCode::NXDomain),
+                Lookup::Found(DnsEntry::Missing) => {
+                    return self.reply.write_negative_response(ResponseCode::NXDomain);
+                }
                 Lookup::Unavailable => return self.reply.write_error(ResponseCode::ServFail),
                 Lookup::Absent => {
                     self.is_dropped = true;
@@ -220,15 +224,15 @@ impl ResponseBuilder<'_> {
         }
         match self.reply.has_answers() {
             true => Outcome::Answered,
-            false => self.reply.write_negative(ResponseCode::NoError),
+            false => self.reply.write_negative_response(ResponseCode::NoError),
         }
     }
 
     /// Writes the records of the zone apex.
     fn write_apex_records(&mut self) {
         match self.kind {
-            RecordType::SOA | RecordType::ANY => self.reply.answer_soa(),
-            RecordType::NS => self.reply.answer_ns(self.zone),
+            RecordType::SOA | RecordType::ANY => self.reply.write_soa_answer(),
+            RecordType::NS => self.reply.write_ns_answer(self.zone),
             _ => {}
         }
     }
@@ -254,11 +258,12 @@ impl ResponseBuilder<'_> {
             self.order.extend(index::sample(random, all.len(), fitting));
         } else {
             self.order
-                .extend(ring_indexes_for_client(self.asker, all).take(fitting));
+                .extend(ring_indexes_for_client(self.client_ip, all).take(fitting));
         }
         self.order.shuffle(random);
         for address in self.order.iter().filter_map(|place| all.get(*place)) {
-            self.reply.answer_address((*address).into(), self.zone.ttl_s);
+            self.reply
+                .write_address_answer((*address).into(), self.zone.ttl_s);
         }
     }
 }

@@ -25,7 +25,7 @@ use tokio::time::{Instant, timeout_at};
 use self::cache::{Cache, CachedResult};
 use self::query::{LdapClient, LdapQueryError, LdapQueryResult};
 use self::single_flight::SingleFlight;
-use crate::SetUpError;
+use crate::SetupError;
 use domain::access::ExternalLogin;
 use engine::clock;
 use engine::settings::Ldap;
@@ -33,10 +33,11 @@ use engine::settings::Ldap;
 /// Timeout of a login, including any waiting.
 const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// Time for which an unresponsive directory is not queried again. Otherwise each login would wait for it.
+/// Time for which an unresponsive LDAP server is not queried again. Otherwise each login would wait for it.
 const BACKOFF: Duration = Duration::from_secs(10);
 
-/// Maximum number of user names with their own [`BACKOFF`]. Additional names are queried at each login.
+/// Maximum number of users whose failed LDAP queries are tracked for [`BACKOFF`]. Additional users are queried at
+/// each login.
 const FAILED_USERS_MAX: usize = 1_000;
 
 /// Authenticates users against the LDAP directory.
@@ -45,8 +46,8 @@ pub struct LdapAuthenticator {
     directory: Arc<LdapClient>,
     cache: Mutex<Cache>,
     single_flight: SingleFlight,
-    /// When and why the directory last failed to respond. `None` while it responds.
-    silence: Mutex<Option<(Instant, String)>>,
+    /// When and why the LDAP server last failed to respond. `None` while it responds.
+    last_failure: Mutex<Option<(Instant, String)>>,
     /// Time of the last failure for individual users, by lower-case name.
     failed_users: Mutex<HashMap<String, Instant>>,
 }
@@ -54,14 +55,15 @@ pub struct LdapAuthenticator {
 /// The result of checking a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LdapOutcome {
-    /// The credentials are valid for the account with this ID, whose login was passed to the caller, now or earlier.
-    Proven(Box<str>),
+    /// The credentials are valid for the account with this ID. Its login data was passed to the caller, in
+    /// this call or an earlier one.
+    Authenticated(Box<str>),
     /// The credentials are invalid.
     Refused,
-    /// The directory has just reported that the account that had this name is deleted or disabled.
-    Gone,
-    /// The directory is unresponsive, and has never verified these credentials.
-    Silent,
+    /// The LDAP server has just reported that the account previously known under this user name is deleted or disabled.
+    AccountRemoved,
+    /// The LDAP server is unresponsive, and has never verified these credentials.
+    Unavailable,
 }
 
 impl LdapAuthenticator {
@@ -69,12 +71,12 @@ impl LdapAuthenticator {
     ///
     /// # Errors
     /// A file or a filter is invalid.
-    pub fn new(settings: &Ldap) -> Result<LdapAuthenticator, SetUpError> {
+    pub fn new(settings: &Ldap) -> Result<LdapAuthenticator, SetupError> {
         Ok(LdapAuthenticator {
             directory: Arc::new(LdapClient::new(settings)?),
             cache: Mutex::default(),
             single_flight: SingleFlight::default(),
-            silence: Mutex::default(),
+            last_failure: Mutex::default(),
             failed_users: Mutex::default(),
         })
     }
@@ -99,131 +101,135 @@ impl LdapAuthenticator {
         if password.is_empty() || !is_valid_user_name(user) {
             return Ok(LdapOutcome::Refused);
         }
-        if let Some(verdict) = self.cached_verdict(user, password) {
+        if let Some(verdict) = self.cached_outcome(user, password) {
             return Ok(verdict);
         }
         let deadline = clock::now() + LOGIN_TIMEOUT;
-        let waiter = self.single_flight.join(self.cache().cache_key(user, password));
+        let waiter = self
+            .single_flight
+            .join(self.lock_cache().cache_key(user, password));
         let Ok(_turn) = timeout_at(deadline, waiter.acquire()).await else {
             return Ok(self.fallback_outcome(user, password));
         };
         // The previous lock holder may have cached the result.
-        if let Some(verdict) = self.cached_verdict(user, password) {
+        if let Some(verdict) = self.cached_outcome(user, password) {
             return Ok(verdict);
         }
         if self.is_backing_off(user) {
             return Ok(self.fallback_outcome(user, password));
         }
         match self.directory.authenticate(user, password, id, deadline).await {
-            Ok(LdapQueryResult::Proven(login)) => {
+            Ok(LdapQueryResult::Authenticated(login)) => {
                 self.record_success();
-                let id: Box<str> = login.company.account.id.as_ref().into();
+                let id: Box<str> = login.external.account.id.as_ref().into();
                 enter(login).await?;
-                self.cache().insert_valid(user, password, &id, clock::now());
-                Ok(LdapOutcome::Proven(id))
+                self.lock_cache().insert_valid(user, password, &id, clock::now());
+                Ok(LdapOutcome::Authenticated(id))
             }
-            Ok(refusal @ (LdapQueryResult::Refused | LdapQueryResult::Gone)) => {
+            Ok(rejection @ (LdapQueryResult::Refused | LdapQueryResult::AccountRemoved)) => {
                 self.record_success();
-                self.cache().insert_invalid(user, password, clock::now());
-                let is_gone = id.is_some() && refusal == LdapQueryResult::Gone;
+                self.lock_cache().insert_invalid(user, password, clock::now());
+                let is_gone = id.is_some() && rejection == LdapQueryResult::AccountRemoved;
                 Ok(if is_gone {
-                    LdapOutcome::Gone
+                    LdapOutcome::AccountRemoved
                 } else {
                     LdapOutcome::Refused
                 })
             }
             Err(LdapQueryError::Busy) => Ok(self.fallback_outcome(user, password)),
-            Err(LdapQueryError::ForThisUser(why)) => {
-                self.record_user_failure(user, &why);
+            Err(LdapQueryError::UserSpecific(reason)) => {
+                self.record_user_failure(user, &reason);
                 Ok(self.fallback_outcome(user, password))
             }
-            Err(LdapQueryError::Silent(why)) => {
-                self.record_failure(why);
+            Err(LdapQueryError::Unavailable(reason)) => {
+                self.record_failure(reason);
                 Ok(self.fallback_outcome(user, password))
             }
         }
     }
 
-    /// True if the result is known without querying the directory.
+    /// True if the result for these credentials is cached, so that no LDAP query is needed.
     pub fn is_cached(&self, user: &str, password: &str) -> bool {
-        password.is_empty() || !is_valid_user_name(user) || self.cached_verdict(user, password).is_some()
+        password.is_empty() || !is_valid_user_name(user) || self.cached_outcome(user, password).is_some()
     }
 
     /// Evicts credentials from the cache, because the caller no longer knows their account.
     pub fn evict_credentials(&self, user: &str, password: &str) {
-        self.cache().evict_credentials(user, password);
+        self.lock_cache().evict_credentials(user, password);
     }
 
-    /// Why the directory is unresponsive; `None` if it responds, or has not been queried yet.
-    pub fn failure(&self) -> Option<String> {
-        self.last_failure().as_ref().map(|(_, why)| why.clone())
+    /// Why the LDAP server is unresponsive; `None` if it responds, or has not been queried yet.
+    pub fn unavailability_reason(&self) -> Option<String> {
+        self.lock_last_failure()
+            .as_ref()
+            .map(|(_, reason)| reason.clone())
     }
 
-    fn cached_verdict(&self, user: &str, password: &str) -> Option<LdapOutcome> {
-        match self.cache().get(user, password, clock::now())? {
-            CachedResult::Right(id) => Some(LdapOutcome::Proven(id)),
-            CachedResult::Wrong => Some(LdapOutcome::Refused),
-            CachedResult::Old(_) => None,
+    fn cached_outcome(&self, user: &str, password: &str) -> Option<LdapOutcome> {
+        match self.lock_cache().get(user, password, clock::now())? {
+            CachedResult::Valid(id) => Some(LdapOutcome::Authenticated(id)),
+            CachedResult::Invalid => Some(LdapOutcome::Refused),
+            CachedResult::Stale(_) => None,
         }
     }
 
-    /// The fallback while the directory is unresponsive: its earlier result.
+    /// Returns the cached result, as a fallback while the LDAP server is unresponsive.
     fn fallback_outcome(&self, user: &str, password: &str) -> LdapOutcome {
-        match self.cache().get(user, password, clock::now()) {
-            Some(CachedResult::Right(id) | CachedResult::Old(id)) => LdapOutcome::Proven(id),
-            Some(CachedResult::Wrong) => LdapOutcome::Refused,
-            None => LdapOutcome::Silent,
+        match self.lock_cache().get(user, password, clock::now()) {
+            Some(CachedResult::Valid(id) | CachedResult::Stale(id)) => LdapOutcome::Authenticated(id),
+            Some(CachedResult::Invalid) => LdapOutcome::Refused,
+            None => LdapOutcome::Unavailable,
         }
     }
 
     fn is_backing_off(&self, user: &str) -> bool {
-        let of_all = self.last_failure().as_ref().map(|(since, _)| *since);
-        let of_user = self.failed_users().get(&user.to_lowercase()).copied();
+        let of_all = self.lock_last_failure().as_ref().map(|(since, _)| *since);
+        let of_user = self.lock_failed_users().get(&user.to_lowercase()).copied();
         of_all
             .max(of_user)
             .is_some_and(|since| clock::now() < since + BACKOFF)
     }
 
     fn record_success(&self) {
-        if self.last_failure().take().is_some() {
+        if self.lock_last_failure().take().is_some() {
             tracing::info!("LDAP server is available again");
         }
     }
 
-    fn record_failure(&self, why: String) {
-        let mut silence = self.last_failure();
-        if silence.as_ref().is_none_or(|(_, before)| *before != why) {
+    fn record_failure(&self, reason: String) {
+        let mut silence = self.lock_last_failure();
+        if silence.as_ref().is_none_or(|(_, before)| *before != reason) {
             tracing::warn!(
-                "LDAP server is unavailable: {why}. Local users, and users that LDAP authenticated within the last \
+                "LDAP server is unavailable: {reason}. Local users, and users that LDAP authenticated within the last \
                  12 hours, can still log in"
             );
         }
-        *silence = Some((clock::now(), why));
+        *silence = Some((clock::now(), reason));
     }
 
-    fn record_user_failure(&self, user: &str, why: &str) {
-        tracing::warn!("LDAP request for user {user} failed: {why}");
-        let (now, mut failed) = (clock::now(), self.failed_users());
+    fn record_user_failure(&self, user: &str, reason: &str) {
+        tracing::warn!("LDAP request for user {user} failed: {reason}");
+        let (now, mut failed) = (clock::now(), self.lock_failed_users());
         failed.retain(|_, since| now < *since + BACKOFF);
         if failed.len() < FAILED_USERS_MAX {
             failed.insert(user.to_lowercase(), now);
         }
     }
 
-    fn failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
+    fn lock_failed_users(&self) -> MutexGuard<'_, HashMap<String, Instant>> {
         self.failed_users.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn cache(&self) -> MutexGuard<'_, Cache> {
+    fn lock_cache(&self) -> MutexGuard<'_, Cache> {
         self.cache.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
-        self.silence.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_last_failure(&self) -> MutexGuard<'_, Option<(Instant, String)>> {
+        self.last_failure.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// True if a directory could have an account with this name.
+/// True if an LDAP directory could have an account with this name.
 fn is_valid_user_name(user: &str) -> bool {
     !user.trim().is_empty()
         && user.len() <= domain::access::NAME_BYTES_MAX

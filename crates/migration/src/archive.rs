@@ -1,4 +1,4 @@
-//! Zip files of configs from the console of Nacos, r-nacos or rnacos.
+//! Reads config zip files exported by the console of Nacos, r-nacos or rnacos.
 
 use std::fs::File;
 use std::path::Path;
@@ -15,7 +15,7 @@ use client::{Attributes, is_cipher_data_id};
 /// Maximum size of a config. The server enforces and reports a lower limit.
 const CONTENT_BYTES_MAX: usize = 64 << 20;
 
-/// Suffix of the error message for a metadata list without configs.
+/// Suffix of the error message for an archive whose metadata file lists no configs.
 const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 
 /// Reads a zip file whose configs belong to `namespace`. Nacos exports encrypted configs without their data key, and as
@@ -24,11 +24,11 @@ const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 /// # Errors
 /// The file has another format or is corrupt.
 pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
-    let file = File::open(path).map_err(SourceError::file(path))?;
+    let file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
     let no_config = |name: &str| {
         SkippedItem::skip_event(
             format!("file {name}"),
-            "not listed as a config in the archive's metadata",
+            "the file is not listed as a config in the archive's metadata",
         )
     };
     let mut archive = match Archive::open(Box::new(file)) {
@@ -36,17 +36,17 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         // An export that matched no configs is not an error.
         Err(ArchiveError::Empty { unrecognized }) => {
             // An archive that contains only unrecognized files is an error.
-            let why = "not in a group directory, or not listed in the archive's metadata";
-            let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), why));
+            let reason = "the file is not in a group directory, or not listed in the archive's metadata";
+            let failed = |name| each(SkippedItem::failure_event(format!("file {name}"), reason));
             return unrecognized.iter().try_for_each(failed);
         }
-        Err(ArchiveError::Manifest(why)) if why.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
+        Err(ArchiveError::Manifest(reason)) if reason.ends_with(NO_CONFIGS_LISTED_SUFFIX) => return Ok(()),
         Err(error) => return Err(SourceError::Unreadable(error.to_string())),
     };
     let target = NamespaceId::new(namespace);
     for position in 0..archive.configs().len() {
         let name = |about: &ConfigDescriptor| Name::new(namespace, &about.group, &about.data_id);
-        let read = archive.config(position, CONTENT_BYTES_MAX);
+        let read = archive.read_config(position, CONTENT_BYTES_MAX);
         let read = read.and_then(|(about, content)| match is_utf16(&content) {
             true => Err("the content is UTF-16; save it as UTF-8".to_owned()),
             false => Ok((about, content)),
@@ -62,9 +62,12 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             };
             each(SourceEvent::Notice(topic, Some(name(about).to_string())))?;
             if !decrypts {
-                let why = "the archive has no encryption key for this config, so its content is either plain text or \
+                let reason = "the archive has no encryption key for this config, so its content is either plain text or \
                      cannot be decrypted";
-                each(SkippedItem::failure_event(format!("config {}", name(about)), why))?;
+                each(SkippedItem::failure_event(
+                    format!("config {}", name(about)),
+                    reason,
+                ))?;
                 continue;
             }
         }
@@ -72,23 +75,23 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
             Ok((about, content)) => SourceEvent::Item(Item::Config(Box::new(Config {
                 name: name(&about),
                 content: relocate_config_content(&about.group, &content, None, &target).unwrap_or(content),
-                attributes: attributes(&about),
+                attributes: archived_attributes(&about),
                 ..Config::default()
             }))),
-            Err(why) => {
+            Err(reason) => {
                 let configs = archive.configs();
                 let what = configs.get(position).map(|(_, about)| name(about).to_string());
-                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), why)
+                SkippedItem::failure_event(format!("config {}", what.unwrap_or_default()), reason)
             }
         };
         each(found)?;
     }
-    let (unlisted, missing) = archive.unlisted_and_missing();
+    let (unlisted, missing) = archive.unlisted_and_missing_files();
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
         SkippedItem::failure_event(
             format!("file {name}"),
-            "listed in the metadata but missing from the archive",
+            "the config is listed in the metadata but missing from the archive",
         )
     };
     missing.iter().try_for_each(|name| each(lost(name)))
@@ -99,8 +102,9 @@ pub fn is_utf16(text: &str) -> bool {
     text.bytes().filter(|byte| *byte == 0).count() > text.len() / 4
 }
 
-/// The attributes stored in the archive. A type that can be inferred from the Data ID may be a guess.
-fn attributes(about: &ConfigDescriptor) -> Attributes {
+/// The config attributes stored in the archive. A type that can be inferred from the Data ID may have been
+/// guessed rather than set.
+fn archived_attributes(about: &ConfigDescriptor) -> Attributes {
     let mut attributes = Attributes::from(&about.attributes);
     if attributes.kind == infer_config_type_name(&about.data_id) {
         attributes.kind.clear();

@@ -1,10 +1,10 @@
-//! Filters the items that a source yields and groups them into batches for writing to rnacos.
+//! Filters the items that an import source yields and groups them into batches for writing to rnacos.
 
 use std::collections::BTreeSet;
 
 use domain::model::Md5;
 
-use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, default_as_empty};
+use crate::item::{Config, Item, Namespace, SkippedItem, SourceEvent, namespace_or_empty};
 use crate::notice::Topic;
 use crate::report::{ItemImportResult, Report};
 
@@ -34,7 +34,7 @@ pub struct ImportFilter {
 impl ImportFilter {
     /// Selects all namespaces or only the given ones, with or without users.
     pub fn new<'a>(namespaces: impl IntoIterator<Item = &'a str>, without_users: bool) -> ImportFilter {
-        let namespaces = namespaces.into_iter().map(default_as_empty);
+        let namespaces = namespaces.into_iter().map(namespace_or_empty);
         ImportFilter {
             namespaces: namespaces.map(str::to_owned).collect(),
             without_users,
@@ -54,60 +54,60 @@ impl ImportFilter {
     }
 
     /// The explicitly selected namespaces, with an empty ID for the default one.
-    pub fn named_namespaces(&self) -> impl Iterator<Item = &str> {
+    pub fn selected_namespaces(&self) -> impl Iterator<Item = &str> {
         self.namespaces.iter().map(String::as_str)
     }
 
     /// Whether a namespace is selected.
-    pub fn has_namespace(&self, id: &str) -> bool {
-        self.namespaces.is_empty() || self.namespaces.contains(default_as_empty(id))
+    pub fn includes_namespace(&self, id: &str) -> bool {
+        self.namespaces.is_empty() || self.namespaces.contains(namespace_or_empty(id))
     }
 
     /// Whether users, roles and permissions are selected.
-    pub fn has_users(&self) -> bool {
+    pub fn includes_users(&self) -> bool {
         !self.without_users
     }
 
     fn includes_item(&self, item: &Item) -> bool {
         match item {
-            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.has_users(),
-            Item::Namespace(it) => self.has_namespace(&it.id),
-            item => item_namespace(item).is_none_or(|id| self.has_namespace(id)),
+            Item::User(_) | Item::Role(_) | Item::Permission(_) => self.includes_users(),
+            Item::Namespace(it) => self.includes_namespace(&it.id),
+            item => item_namespace(item).is_none_or(|id| self.includes_namespace(id)),
         }
     }
 }
 
-/// Items that are written together, and their names for the report.
+/// Items that are imported with one request, and their names for the import report.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Batch {
-    /// The items.
+    /// The items to write with one request.
     pub items: Vec<Item>,
     labels: Vec<String>,
 }
 
-/// Collects the items of a source into batches.
+/// Collects the items of an import source into batches.
 #[derive(Debug, Default)]
 pub struct ImportBatcher {
     /// Results of the import so far.
     pub report: Report,
-    /// Number of items received from the source.
-    pub taken: usize,
-    /// Number of configs that the source has announced.
+    /// Number of items received from the import source.
+    pub received: usize,
+    /// Number of configs that the import source expects to yield.
     pub expected: usize,
-    wanted: ImportFilter,
+    filter: ImportFilter,
     /// Namespaces received from the source.
-    declared: BTreeSet<String>,
+    declared_namespaces: BTreeSet<String>,
     /// Namespaces that contain at least one item.
-    used: BTreeSet<String>,
+    used_namespaces: BTreeSet<String>,
     batch: Batch,
     batch_bytes: usize,
 }
 
 impl ImportBatcher {
     /// Creates a batcher with an empty report.
-    pub fn new(wanted: ImportFilter, report: Report) -> ImportBatcher {
+    pub fn new(filter: ImportFilter, report: Report) -> ImportBatcher {
         ImportBatcher {
-            wanted,
+            filter,
             report,
             ..ImportBatcher::default()
         }
@@ -116,13 +116,13 @@ impl ImportBatcher {
     /// Adds an item from the source. Returns a batch if one is full.
     pub fn push_event(&mut self, found: SourceEvent) -> Option<Batch> {
         let mut item = match found {
-            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.wanted.has_users() => {
-                let why = "the source does not provide the password hash";
-                return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), why));
+            SourceEvent::Item(Item::User(it)) if it.password.is_empty() && self.filter.includes_users() => {
+                let reason = "the source does not provide the password hash";
+                return self.push_event(SkippedItem::skip_event(format!("user {}", it.user), reason));
             }
-            SourceEvent::Item(item) if self.wanted.includes_item(&item) => item,
+            SourceEvent::Item(item) if self.filter.includes_item(&item) => item,
             SourceEvent::Item(_) => return None,
-            SourceEvent::Left(left) => {
+            SourceEvent::Skipped(left) => {
                 self.report.add_skipped(left);
                 return None;
             }
@@ -135,23 +135,25 @@ impl ImportBatcher {
                 return None;
             }
         };
-        self.taken += 1;
+        self.received += 1;
         match &mut item {
-            Item::Namespace(it) => drop(self.declared.insert(it.id.clone())),
+            Item::Namespace(it) => drop(self.declared_namespaces.insert(it.id.clone())),
             Item::Config(it) => self.prepare_config(it),
             _ => {}
         }
-        if let Some(id) = item_namespace(&item).filter(|id| !self.used.contains(*id)) {
-            self.used.insert(id.to_owned());
+        if let Some(id) = item_namespace(&item).filter(|id| !self.used_namespaces.contains(*id)) {
+            self.used_namespaces.insert(id.to_owned());
         }
         self.add(item)
     }
 
     /// Returns the remaining batches after the source has ended.
     pub fn flush_remaining(&mut self) -> Vec<Batch> {
-        let is_known = |id: &&String| id.is_empty() || self.declared.contains(*id) || self.used.contains(*id);
+        let is_known = |id: &&String| {
+            id.is_empty() || self.declared_namespaces.contains(*id) || self.used_namespaces.contains(*id)
+        };
         let missing: Vec<_> = self
-            .wanted
+            .filter
             .namespaces
             .iter()
             .filter(|id| !is_known(id))
@@ -164,8 +166,11 @@ impl ImportBatcher {
                 is_failure: true,
             });
         }
-        // Nacos shows the configs of an implicit namespace only to users who know its ID.
-        let undeclared = self.used.difference(&self.declared).filter(|id| !id.is_empty());
+        // Nacos shows the configs of a namespace that was never created only to users who know its ID.
+        let undeclared = self
+            .used_namespaces
+            .difference(&self.declared_namespaces)
+            .filter(|id| !id.is_empty());
         let undeclared: Vec<_> = undeclared.cloned().collect();
         let mut batches = Vec::new();
         for id in undeclared {
@@ -189,7 +194,7 @@ impl ImportBatcher {
     }
 
     fn prepare_config(&mut self, config: &mut Config) {
-        let dropped = config.limit_history(HISTORY_MAX);
+        let dropped = config.truncate_history(HISTORY_MAX);
         if dropped > 0 {
             self.report.add_skipped(SkippedItem {
                 what: format!("oldest versions of {} ({dropped})", config.name),
@@ -215,7 +220,7 @@ impl ImportBatcher {
             ITEMS_MAX
         };
         let is_full = self.batch_bytes + bytes > BATCH_BYTES || self.batch.items.len() >= items_max;
-        // Servers before 0.4 reject the entire batch if it contains a prompt or a skill.
+        // rnacos servers before 0.4 reject the entire batch if it contains a prompt or a skill.
         let sort = |item: &Item| (matches!(item, Item::Resource(_)), is_account(item));
         let is_full = is_full || self.batch.items.last().map(sort) != Some(sort(&item));
         let full = (is_full && !self.batch.items.is_empty()).then(|| {
@@ -230,7 +235,7 @@ impl ImportBatcher {
 }
 
 impl Batch {
-    /// The items, and their names for [`ImportBatcher::record_results`].
+    /// Splits the batch into its items and their names, for [`ImportBatcher::record_results`].
     pub fn into_parts(self) -> (Vec<Item>, Vec<String>) {
         (self.items, self.labels)
     }
@@ -267,7 +272,7 @@ mod tests {
     use crate::item::{Name, User};
     use crate::report::Outcome;
 
-    fn config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
+    fn test_config(namespace: &str, name: &str, bytes: usize) -> SourceEvent {
         SourceEvent::Item(Item::Config(Box::new(Config {
             name: Name::new(namespace, "g", name),
             content: "x".repeat(bytes),
@@ -279,19 +284,19 @@ mod tests {
     fn batch_is_limited_by_count_and_size() {
         let mut intake = ImportBatcher::default();
         let batches: Vec<_> = (0..=ITEMS_MAX)
-            .filter_map(|number| intake.push_event(config("", &number.to_string(), 1)))
+            .filter_map(|number| intake.push_event(test_config("", &number.to_string(), 1)))
             .collect();
         assert_eq!(
             batches.iter().map(|batch| batch.items.len()).collect::<Vec<_>>(),
             [ITEMS_MAX]
         );
         let large = intake
-            .push_event(config("", "large", 2 * BATCH_BYTES))
+            .push_event(test_config("", "large", 2 * BATCH_BYTES))
             .expect("the one before");
         assert_eq!(large.items.len(), 1);
         assert_eq!(
             intake
-                .push_event(config("", "next", 1))
+                .push_event(test_config("", "next", 1))
                 .expect("the large one")
                 .items
                 .len(),
@@ -309,15 +314,15 @@ mod tests {
             password: "hash".to_owned(),
         });
         for found in [
-            config("dev", "a", 1),
-            config("", "b", 1),
-            config("prod", "c", 1),
+            test_config("dev", "a", 1),
+            test_config("", "b", 1),
+            test_config("prod", "c", 1),
             user.into(),
         ] {
             assert!(intake.push_event(found).is_none());
         }
         let (items, labels) = intake.flush_remaining().pop().expect("a batch").into_parts();
-        // The source did not declare the namespace.
+        // The namespace is imported although the source did not list it.
         assert_eq!(labels, ["config dev/g/a", "namespace dev"]);
         intake.record_results(labels, items.iter().map(|_| Outcome::Created.into()).collect());
         assert_eq!(intake.report.count(Outcome::Created), 2);

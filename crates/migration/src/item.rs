@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use crate::notice::Topic;
-use client::{Attributes, ClusterSettings, Key, ServiceSettings};
+use client::{Attributes, ClusterSettings, ResourceKey, ServiceSettings};
 use domain::ai::copy::ExportedAiVersion;
 use domain::model::address;
 
-/// An item stored in a registry.
+/// One unit of data to import or export, such as a config, a user or an instance.
 ///
 /// The default namespace has an empty ID here, and is displayed as `public`.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
@@ -40,7 +40,7 @@ pub enum Item {
     Resource(Box<ExportedAiVersion>),
 }
 
-/// A namespace.
+/// A namespace to import or export.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -64,17 +64,17 @@ pub struct Namespace {
 pub struct Name {
     /// ID of the namespace; empty for the default one.
     pub namespace: String,
-    /// Group.
+    /// Group of the config or service.
     pub group: String,
     /// Data ID, or name of the service.
     pub name: String,
 }
 
 impl Name {
-    /// Creates a name. `public` means the default namespace.
+    /// Creates a config or service name. `public` means the default namespace.
     pub fn new(namespace: &str, group: &str, name: &str) -> Name {
         Name {
-            namespace: default_as_empty(namespace).to_owned(),
+            namespace: namespace_or_empty(namespace).to_owned(),
             group: group.to_owned(),
             name: name.to_owned(),
         }
@@ -82,11 +82,11 @@ impl Name {
 
     /// The namespace ID as displayed to users.
     pub fn public_namespace(&self) -> &str {
-        default_as_public(&self.namespace)
+        namespace_or_public(&self.namespace)
     }
 
-    /// The name as a request key.
-    pub fn key(&self) -> Key<'_> {
+    /// Namespace, group and name as the tuple that client requests take.
+    pub fn key(&self) -> ResourceKey<'_> {
         (self.public_namespace(), &self.group, &self.name)
     }
 }
@@ -98,7 +98,7 @@ impl std::fmt::Display for Name {
 }
 
 /// The namespace ID as used in items: empty for the default namespace.
-pub fn default_as_empty(namespace: &str) -> &str {
+pub fn namespace_or_empty(namespace: &str) -> &str {
     match namespace.trim() {
         "public" => "",
         id => id,
@@ -106,11 +106,11 @@ pub fn default_as_empty(namespace: &str) -> &str {
 }
 
 /// The namespace ID as displayed to users: `public` for the default namespace.
-pub fn default_as_public(namespace: &str) -> &str {
+pub fn namespace_or_public(namespace: &str) -> &str {
     if namespace.is_empty() { "public" } else { namespace }
 }
 
-/// A config.
+/// A config to import or export, with its attributes and history.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -126,13 +126,14 @@ pub struct Config {
     /// Earlier changes of the config, oldest first.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub history: Vec<PastChange>,
-    /// Whether the source reports that the config has no beta version. If so, a previously imported beta version has
-    /// been stopped.
+    /// Whether the import source reports that the config has no beta version. If so, a previously imported
+    /// beta version has been stopped.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub has_no_beta: bool,
 }
 
-/// Whether this is the message that an import from a server or a database writes into the history.
+/// Whether this is the change message that an import from a server or a database writes into the config
+/// history.
 pub fn is_import_message(message: &str) -> bool {
     let source = message.strip_prefix("from ");
     source.is_some_and(|source| source.contains('/') && !source.contains(' '))
@@ -142,10 +143,11 @@ pub fn is_import_message(message: &str) -> bool {
 pub const HISTORY_BYTES_MAX: usize = 11 << 20;
 
 impl Config {
-    /// Drops the oldest changes that exceed [`HISTORY_BYTES_MAX`] or the count `most`. Returns the number dropped.
-    pub fn limit_history(&mut self, most: usize) -> usize {
+    /// Drops the oldest history entries that exceed [`HISTORY_BYTES_MAX`] or the count `max`. Returns the
+    /// number dropped.
+    pub fn truncate_history(&mut self, max: usize) -> usize {
         let mut left = HISTORY_BYTES_MAX.saturating_sub(self.content.len());
-        let newest = self.history.iter().rev().take(most);
+        let newest = self.history.iter().rev().take(max);
         let kept = newest.take_while(|change| {
             let fits = change.content.len() <= left;
             left = left.saturating_sub(change.content.len());
@@ -180,7 +182,7 @@ pub struct GrayVersionItem {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct Rule {
-    /// `beta`, `tag` or another kind.
+    /// Type of the gray rule, such as `beta` or `tag`.
     #[serde(rename = "type")]
     pub kind: String,
     /// Version of the rule's format.
@@ -194,7 +196,7 @@ pub struct Rule {
     pub priority: i32,
 }
 
-/// An earlier change of a config.
+/// An entry in the history of a config.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -203,7 +205,7 @@ pub struct PastChange {
     pub operation: Operation,
     /// The content before an update, and the inserted or deleted content otherwise.
     pub content: String,
-    /// Attributes of that version.
+    /// Attributes of the config version in `content`.
     #[serde(default)]
     pub attributes: Attributes,
     /// Time of the change, as Unix time in milliseconds.
@@ -216,7 +218,7 @@ pub struct PastChange {
     pub ip: String,
 }
 
-/// Kind of a change.
+/// Kind of config change in a history entry.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -234,12 +236,12 @@ pub enum Operation {
     Delete,
 }
 
-/// A user.
+/// A user account to import or export.
 #[derive(Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct User {
-    /// Name.
+    /// Login name of the user.
     pub user: String,
     /// bcrypt hash of the password; empty if the source does not provide it.
     pub password: String,
@@ -256,9 +258,9 @@ impl std::fmt::Debug for User {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Role {
-    /// The role.
+    /// Name of the role.
     pub role: String,
-    /// The user.
+    /// Name of the user who has the role.
     pub user: String,
 }
 
@@ -267,7 +269,7 @@ pub struct Role {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct Permission {
-    /// The role.
+    /// Name of the role that has the permission.
     pub role: String,
     /// `namespace:group:type/name`, with `*` as a wildcard.
     pub resource: String,
@@ -275,7 +277,7 @@ pub struct Permission {
     pub action: String,
 }
 
-/// Operator settings of a service.
+/// Settings of a service to import or export.
 #[derive(Clone, Debug, Default, PartialEq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -283,13 +285,13 @@ pub struct Service {
     /// Namespace, group and name.
     #[serde(flatten)]
     pub name: Name,
-    /// Whether its instances are ephemeral.
+    /// Whether the service's instances are ephemeral.
     #[serde(default)]
     pub ephemeral: bool,
     /// Ratio of healthy instances at or below which all are reported as healthy.
     #[serde(default)]
     pub protect_threshold: f64,
-    /// Metadata.
+    /// Key-value metadata of the service.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
     /// The selector as JSON; empty for none.
@@ -324,9 +326,9 @@ pub struct Instance {
     pub name: Name,
     /// Cluster within the service.
     pub cluster: String,
-    /// Address.
+    /// IP address or host name of the instance.
     pub ip: String,
-    /// Port.
+    /// Port of the instance.
     pub port: u16,
     /// Load-balancing weight.
     pub weight: f64,
@@ -335,13 +337,13 @@ pub struct Instance {
     /// Whether the instance is healthy.
     #[serde(default)]
     pub healthy: bool,
-    /// Metadata.
+    /// Key-value metadata of the instance.
     #[serde(default)]
     pub metadata: BTreeMap<String, String>,
 }
 
 impl Item {
-    /// Kind and name, for display.
+    /// The item's kind and name, as shown in the import report.
     pub fn label(&self) -> String {
         match self {
             Item::Namespace(it) => format!("namespace {}", it.id),
@@ -361,16 +363,17 @@ impl Item {
     }
 }
 
-/// An event that a source yields.
+/// An event that an import source yields.
 #[derive(Clone, Debug, PartialEq)]
 pub enum SourceEvent {
     /// An item that can be imported.
     Item(Item),
     /// An item that cannot be imported.
-    Left(SkippedItem),
-    /// The number of configs that follow, unless configs are created or deleted in the meantime.
+    Skipped(SkippedItem),
+    /// The number of configs that the source is about to yield, unless configs are created or deleted in the
+    /// meantime.
     Configs(usize),
-    /// A notice to read before migrating, with the name of the affected item.
+    /// A migration warning for the operator, with the name of the affected item.
     Notice(Topic, Option<String>),
 }
 
@@ -383,26 +386,26 @@ pub struct SkippedItem {
     pub what: String,
     /// Reason why the item is not imported.
     pub why: String,
-    /// Whether the source offers the item but reading it failed.
+    /// Whether the item was skipped because reading it from the source failed.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub is_failure: bool,
 }
 
 impl SkippedItem {
     /// Reports an item that could not be read.
-    pub fn failure_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
-        SourceEvent::Left(SkippedItem {
+    pub fn failure_event(what: impl Into<String>, reason: impl Into<String>) -> SourceEvent {
+        SourceEvent::Skipped(SkippedItem {
             what: what.into(),
-            why: why.into(),
+            why: reason.into(),
             is_failure: true,
         })
     }
 
     /// Reports an item that is skipped.
-    pub fn skip_event(what: impl Into<String>, why: impl Into<String>) -> SourceEvent {
-        SourceEvent::Left(SkippedItem {
+    pub fn skip_event(what: impl Into<String>, reason: impl Into<String>) -> SourceEvent {
+        SourceEvent::Skipped(SkippedItem {
             what: what.into(),
-            why: why.into(),
+            why: reason.into(),
             is_failure: false,
         })
     }

@@ -1,4 +1,4 @@
-//! r-nacos formats: the transfer file, the SQLite file and the data directory.
+//! r-nacos formats: the export file, the SQLite file and the data directory.
 //!
 //! All contain records that consist of a table name, a key and a value. [`RecordConverter`] converts them into items.
 
@@ -13,16 +13,16 @@ mod replay;
 #[cfg(feature = "sqlite")]
 mod sqlite;
 mod tarball;
-mod transfer;
+mod export_file;
 mod writer;
 
 pub use self::backup::fetch_backup;
 pub use self::data_dir::read_data_dir;
 pub use self::file::read_file;
-pub use self::messages::frames;
+pub use self::messages::read_frames;
 pub use self::records::RecordConverter;
-pub use self::transfer::{MAGIC, read_transfer};
-pub use self::writer::{ItemWriteResult, TransferWriter};
+pub use self::export_file::{MAGIC, read_export_file};
+pub use self::writer::{ItemWriteResult, ExportFileWriter};
 
 /// Why a prompt or a skill is not exported.
 pub const PROMPTS_AND_SKILLS_UNSUPPORTED: &str = "r-nacos does not support prompts or skills";

@@ -21,9 +21,9 @@ pub enum Outcome {
     Created,
     /// The item replaced an existing one.
     Changed,
-    /// The target already has an identical item.
+    /// The target server already has an identical item.
     Equal,
-    /// The target has a different item, which was left unchanged.
+    /// The target server has a different version of the item, which was left unchanged.
     Kept,
     /// The item cannot be stored.
     Refused,
@@ -49,7 +49,8 @@ pub struct ItemImportResult {
     /// The reason for the outcome, or a description of the differences.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub why: String,
-    /// Whether the target has a newer change than the source, in which case the difference is not a failure.
+    /// Whether the item was changed more recently in the import target than in the source, in which case the
+    /// difference is not a failure.
     #[serde(default, rename = "isNewer", skip_serializing_if = "std::ops::Not::not")]
     pub is_newer: bool,
 }
@@ -72,29 +73,29 @@ impl From<Outcome> for ItemImportResult {
     }
 }
 
-/// The counts of an import and the names of its items.
+/// The result of an import: item counts and names per outcome.
 #[derive(Clone, Debug, Default)]
 pub struct Report {
-    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum, equal items
-    /// are only counted, unless they have a remark.
+    /// Maximum number of names listed per outcome and for skipped items; `None` lists all. With a maximum,
+    /// unchanged items are only counted, unless their result has a reason.
     names_max: Option<usize>,
     /// Per outcome, the total number of items and the number listed in `items`.
     counts: BTreeMap<Outcome, (usize, usize)>,
     items: Vec<(String, ItemImportResult)>,
-    left: Vec<SkippedItem>,
-    left_count: usize,
+    skipped: Vec<SkippedItem>,
+    skipped_count: usize,
     /// Whether any part of the source could not be read.
     has_failures: bool,
-    /// Items that exist only in the target.
-    surplus: Vec<SkippedItem>,
-    /// Notices to read before migrating applications.
+    /// Items that exist only in the import target.
+    target_only: Vec<SkippedItem>,
+    /// Warnings that the operator should read before migrating applications.
     pub notices: Notices,
     /// MD5s of the source's configs.
     pub md5s: BTreeMap<Name, String>,
-    /// Labels of the items that have a newer change in the target.
-    newer: BTreeSet<String>,
+    /// Labels of the items that were changed more recently in the import target than in the source.
+    newer_in_target: BTreeSet<String>,
     /// The reason why the import was aborted.
-    pub broken_off: Option<String>,
+    pub abort_reason: Option<String>,
     /// Configs whose content differs in the target after the import; `None` if they were not compared.
     pub differing: Option<Vec<String>>,
 }
@@ -114,7 +115,7 @@ pub struct ReportJson<'a> {
     details: Option<ReportDetailsJson<'a>>,
 }
 
-/// The parts of a report that name items.
+/// The per-item details of an import report.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -129,7 +130,7 @@ struct ReportDetailsJson<'a> {
     differing: Option<&'a [String]>,
 }
 
-/// An item with its outcome.
+/// An item in the import report, with its outcome.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct ReportedItemJson<'a> {
@@ -147,15 +148,15 @@ impl Report {
         }
     }
 
-    /// Adds an item with its result.
+    /// Records the import result of an item.
     pub fn add(&mut self, item: String, imported: ItemImportResult) {
         let (count, named) = self.counts.entry(imported.outcome).or_default();
         *count += 1;
         if imported.is_newer {
-            self.newer.insert(item.clone());
+            self.newer_in_target.insert(item.clone());
         }
         let is_news = imported.outcome != Outcome::Equal || !imported.why.is_empty();
-        if self.names_max.is_none_or(|most| is_news && *named < most) {
+        if self.names_max.is_none_or(|max| is_news && *named < max) {
             *named += 1;
             self.items.push((item, imported));
         }
@@ -163,19 +164,19 @@ impl Report {
 
     /// Adds a skipped item.
     pub fn add_skipped(&mut self, left: SkippedItem) {
-        self.left_count += 1;
+        self.skipped_count += 1;
         self.has_failures |= left.is_failure;
-        if self.names_max.is_none_or(|most| self.left.len() < most) {
-            self.left.push(left);
+        if self.names_max.is_none_or(|max| self.skipped.len() < max) {
+            self.skipped.push(left);
         }
     }
 
-    /// Adds an item that exists only in the target.
-    pub fn add_target_only_item(&mut self, what: String, why: &str) {
-        if self.names_max.is_none_or(|most| self.surplus.len() < most) {
-            self.surplus.push(SkippedItem {
+    /// Adds an item that exists only in the import target.
+    pub fn add_target_only_item(&mut self, what: String, reason: &str) {
+        if self.names_max.is_none_or(|max| self.target_only.len() < max) {
+            self.target_only.push(SkippedItem {
                 what,
-                why: why.to_owned(),
+                why: reason.to_owned(),
                 is_failure: false,
             });
         }
@@ -184,28 +185,28 @@ impl Report {
     /// Adds the target's configs that the source does not have, for example because they were deleted from the source
     /// after an earlier import.
     pub fn add_target_only_configs(&mut self, of_target: impl IntoIterator<Item = Name>) {
-        let unread: BTreeSet<_> = self.left.iter().map(|left| left.what.clone()).collect();
+        let unread: BTreeSet<_> = self.skipped.iter().map(|left| left.what.clone()).collect();
         for name in of_target {
             let what = format!("config {name}");
             if !self.md5s.contains_key(&name) && !unread.contains(&what) {
-                self.add_target_only_item(what, "exists only on this server");
+                self.add_target_only_item(what, "the config exists only on this server");
             }
         }
     }
 
-    /// Items that exist only in the target.
+    /// Items that exist only in the import target.
     pub fn target_only_items(&self) -> &[SkippedItem] {
-        &self.surplus
+        &self.target_only
     }
 
-    /// The listed items, with their results.
+    /// The items that the report lists by name, with their import results.
     pub fn items(&self) -> &[(String, ItemImportResult)] {
         &self.items
     }
 
     /// The skipped items.
     pub fn skipped_items(&self) -> &[SkippedItem] {
-        &self.left
+        &self.skipped
     }
 
     /// Number of items with this outcome.
@@ -226,32 +227,34 @@ impl Report {
     /// Whether any importable item was not imported.
     pub fn is_incomplete(&self) -> bool {
         self.count(Outcome::Refused) > 0
-            || self.broken_off.is_some()
+            || self.abort_reason.is_some()
             || self.has_failures
             || self.differing.as_ref().is_some_and(|names| !names.is_empty())
     }
 
-    /// Compares the configs with those of the target. `there` returns the MD5 of a config in the target.
-    pub fn compare<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
+    /// Compares the MD5s of the source's configs with the import target. `there` returns the MD5 of a config
+    /// in the target.
+    pub fn compare_with_target<Md5: AsRef<str>>(&mut self, there: impl Fn(&Name) -> Option<Md5>) {
         let is_other =
             |(name, md5): &(&Name, &String)| there(name).is_none_or(|there| there.as_ref() != md5.as_str());
         let differing = self.md5s.iter().filter(is_other);
-        let differing = differing.filter(|(name, _)| !self.newer.contains(&format!("config {name}")));
+        let differing =
+            differing.filter(|(name, _)| !self.newer_in_target.contains(&format!("config {name}")));
         self.differing = Some(differing.map(|(name, _)| name.to_string()).collect());
     }
 
-    /// A report with only what [`Report::compare`] needs.
-    pub fn for_comparison(&self) -> Report {
+    /// A report with only what [`Report::compare_with_target`] needs.
+    pub fn clone_for_comparison(&self) -> Report {
         Report {
             md5s: self.md5s.clone(),
-            newer: self.newer.clone(),
+            newer_in_target: self.newer_in_target.clone(),
             ..Report::default()
         }
     }
 
-    /// Number of configs that have a newer change in the target.
+    /// Number of configs that were changed more recently in the import target than in the source.
     pub fn newer_config_count(&self) -> usize {
-        self.newer
+        self.newer_in_target
             .iter()
             .filter(|item| item.starts_with("config "))
             .count()
@@ -266,21 +269,21 @@ impl Report {
         });
         let details = ReportDetailsJson {
             items: items.collect(),
-            left_out: &self.left,
-            only_in_target: &self.surplus,
+            left_out: &self.skipped,
+            only_in_target: &self.target_only,
             notices: self.notices.all(),
-            broken_off: self.broken_off.as_deref(),
+            broken_off: self.abort_reason.as_deref(),
             differing: self.differing.as_deref(),
         };
-        self.json_with(is_dry_run, Some(details))
+        self.build_json(is_dry_run, Some(details))
     }
 
     /// Like [`Report::to_json`], with only the counts.
     pub fn counts_json(&self, is_dry_run: bool) -> Value {
-        self.json_with(is_dry_run, None)
+        self.build_json(is_dry_run, None)
     }
 
-    fn json_with(&self, dry_run: bool, details: Option<ReportDetailsJson<'_>>) -> Value {
+    fn build_json(&self, dry_run: bool, details: Option<ReportDetailsJson<'_>>) -> Value {
         let counts = Outcome::ALL.map(|outcome| (outcome, self.count(outcome))).into();
         json!(ReportJson {
             dry_run,
@@ -291,7 +294,7 @@ impl Report {
 
     /// Total number of skipped items.
     pub fn skipped_count(&self) -> usize {
-        self.left_count
+        self.skipped_count
     }
 }
 
@@ -300,7 +303,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn brief_report_counts_all_items_and_lists_some() {
+    fn limited_report_counts_all_items_but_truncates_list() {
         let mut report = Report::with_listing_limit(2);
         for number in 0..5 {
             report.add(format!("config {number}"), Outcome::Created.into());
@@ -330,12 +333,12 @@ mod tests {
     }
 
     #[test]
-    fn changed_or_missing_target_config_differs() {
+    fn comparison_reports_changed_and_missing_configs() {
         let mut report = Report::default();
         for name in ["same", "other", "none"] {
             report.md5s.insert(Name::new("", "g", name), "1".to_owned());
         }
-        report.compare(|name| match &*name.name {
+        report.compare_with_target(|name| match &*name.name {
             "same" => Some("1"),
             "other" => Some("2"),
             _ => None,

@@ -4,15 +4,15 @@
 //! * A generated message round-trips, or is rejected if it is inconsistent: entries that are damaged or not linked, or
 //!   memberships whose voters are not members.
 //! * If bits of a frame are flipped or the frame is truncated, the decoded entries are still entries that were sent.
-//! * The memory stays within the multiple of the input that protobuf needs for its smallest elements.
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding.
 
 use bytes::BytesMut;
 use engine::cluster::{decode, encode};
 use raft::{ADDRESS_BYTES_MAX, Append, Body, Configuration, Message};
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 use crate::messages::{ReceiverState, arbitrary_message};
 
 /// Maximum memory per byte of input; see [`super::command`].
@@ -21,7 +21,7 @@ const MEMORY_PER_INPUT_BYTE_MAX: usize = 160;
 /// Size of a frame's length prefix.
 const LENGTH_PREFIX_BYTES: usize = 4;
 
-/// Checks the guarantees of this module.
+/// Checks that Raft frames decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
     let decoded = assert_memory_limit(
         "a frame",
@@ -35,16 +35,16 @@ pub fn check(data: &[u8]) {
 }
 
 fn check_generated_message(data: &[u8]) {
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let message = arbitrary_message(&mut input, &ReceiverState::default());
     let frame = encode_frame(&message);
     match decode(&frame) {
         Ok(decoded) => assert_eq!(decoded, message),
-        Err(error) => assert!(!is_consistent(&message), "{error}: {message:?}"),
+        Err(error) => assert!(!is_well_formed_message(&message), "{error}: {message:?}"),
     }
     let mut damaged = frame.clone();
     for _ in 0..1 + input.number_below(3) {
-        if let Some(damage) = Damage::choose(&mut input, frame.len()) {
+        if let Some(damage) = FileCorruption::from_input(&mut input, frame.len()) {
             damage.apply(&mut damaged);
         }
     }
@@ -65,8 +65,8 @@ fn encode_frame(message: &Message) -> Vec<u8> {
     out[LENGTH_PREFIX_BYTES..].to_vec()
 }
 
-/// True if the message is consistent, as every message from a correct peer is.
-fn is_consistent(message: &Message) -> bool {
+/// Whether the Raft message has valid entry checksums and memberships, as a correct peer's always does.
+fn is_well_formed_message(message: &Message) -> bool {
     match &message.body {
         Body::Append(append) => has_valid_checksum_chain(append),
         Body::Snapshot(chunk) => is_valid_membership(&chunk.meta.configuration),
@@ -95,7 +95,7 @@ fn is_valid_membership(configuration: &Configuration) -> bool {
         && configuration.members.values().all(short)
 }
 
-/// Seed inputs: a frame of each kind, and inputs that generate a message of each kind.
+/// Seed inputs: a frame of each message type, and inputs that generate a message of each kind.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for kind in 0..22u8 {
@@ -103,7 +103,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         for n in 0..40u8 {
             bytes.extend([n, 3, n.wrapping_mul(7), 1]);
         }
-        let message = arbitrary_message(&mut Input::new(&bytes), &ReceiverState::default());
+        let message = arbitrary_message(&mut FuzzInput::new(&bytes), &ReceiverState::default());
         seeds.push((format!("seed-frame-{kind:02}"), encode_frame(&message)));
         seeds.push((format!("seed-made-{kind:02}"), bytes));
     }

@@ -11,7 +11,7 @@ use std::net::{IpAddr, Ipv4Addr, Ipv6Addr};
 
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Host, Instance, Origin, Owner, Registry, StampClock};
+use domain::naming::{Host, Instance, Origin, Owner, Registry, TimestampClock};
 use engine::zone::{AddressRateLimits, FREE_AMPLIFICATION_FACTOR, Lookup, ResponseBuffers, Transport, Zone};
 use hickory_proto::op::{Edns, Header, Message, MessageType, OpCode, Query};
 use hickory_proto::rr::rdata::opt::EdnsOption;
@@ -27,26 +27,26 @@ const MEMORY_BYTES_MAX: usize = 128 << 10;
 struct DnsFixture {
     zone: Zone,
     registry: Registry,
-    /// UDP response budgets in which the budget of [`CLIENT_ADDRESS`] is exhausted.
-    spent: AddressRateLimits,
+    /// UDP rate limits in which [`CLIENT_ADDRESS`] has exhausted its budget.
+    exhausted_limits: AddressRateLimits,
 }
 
 thread_local! {
     static DNS_FIXTURE: RefCell<DnsFixture> = RefCell::new(DnsFixture::new());
 }
 
-/// Checks the guarantees of this module.
+/// Checks that any DNS message is dropped or gets a well-formed response of bounded size.
 pub fn check(data: &[u8]) {
     DNS_FIXTURE.with_borrow_mut(
         |DnsFixture {
              zone,
              registry,
-             spent,
+             exhausted_limits,
          }| {
             let mut ask = |transport: Transport<'_>| respond(zone, registry, data, transport);
             let over_tcp = ask(Transport::Tcp);
             let over_udp = ask(udp_transport(&mut AddressRateLimits::default()));
-            let limited = ask(udp_transport(spent));
+            let limited = ask(udp_transport(exhausted_limits));
             if over_tcp.is_empty() {
                 return assert!(over_udp.is_empty() && limited.is_empty());
             }
@@ -71,7 +71,7 @@ fn respond(zone: &Zone, registry: &mut Registry, message: &[u8], transport: Tran
         let scratch = &mut ResponseBuffers::default();
         let look_up = |name: &str| Lookup::Found(registry.dns_entry(name));
         zone.answer(message, CLIENT_ADDRESS, transport, scratch, look_up);
-        scratch.answer().to_vec()
+        scratch.last_response().to_vec()
     })
 }
 
@@ -93,29 +93,37 @@ fn parse_and_check_response(question: &[u8], answer: &[u8]) -> Message {
 
 impl DnsFixture {
     fn new() -> DnsFixture {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         registry.enable_dns_names(&Namespaces::All);
         let few = ["10.0.0.1", "::1", "db.example"].map(|host| ("", "s", host.to_owned()));
         let wide = (0..40).map(|number| ("g", "wide", Ipv6Addr::from_bits(number).to_string()));
         for (group, name, host) in few.into_iter().chain(wide) {
             let service = ServiceKey::from_client(&NamespaceId::default(), group, name);
             let place = Endpoint::new(&host, 80, "");
-            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
-        let (zone, mut spent) = (
+        let (zone, mut exhausted_limits) = (
             Zone::new("nacos", 5, Host::Address(CLIENT_ADDRESS)),
             AddressRateLimits::default(),
         );
-        // The response to the second query exceeds the free size by one byte, which exhausts the budget.
+        // The second response is one byte over the size that is exempt from rate limiting, so it drains the budget.
         for (name, kind) in [("wide.g.nacos.", RecordType::AAAA), ("nacos.", RecordType::SOA)] {
             let message = encode_message(&build_query(name, kind));
-            while respond(&zone, &mut registry, &message, udp_transport(&mut spent)).len() > message.len() {}
+            while respond(
+                &zone,
+                &mut registry,
+                &message,
+                udp_transport(&mut exhausted_limits),
+            )
+            .len()
+                > message.len()
+            {}
         }
         DnsFixture {
             zone,
             registry,
-            spent,
+            exhausted_limits,
         }
     }
 }

@@ -1,5 +1,5 @@
-//! `storage::mark`: the two slots of the mark file, which records the node's identity, vote and last fsynced log
-//! position.
+//! `storage::mark`: the two slots of the log checkpoint file (`mark`), which records the node's identity,
+//! vote and last fsynced log position.
 //!
 //! * Any bytes decode to an error, or to a slot that round-trips. Of the two slots, the readable one with the higher
 //!   sequence number is used.
@@ -8,21 +8,24 @@
 
 use raft::{Boot, Checksum, EntryId, Incarnation, Index, LogBase, NodeId, Term};
 use storage::ClusterId;
-use storage::mark::{Mark, SLOT_BYTES, SLOT_STRIDE, SlotError, Slots, decode_slot, encode_slot};
+use storage::checkpoint::{
+    CheckpointSlots, LogCheckpoint, SLOT_BYTES, SLOT_STRIDE, SlotError, decode_slot, encode_slot,
+};
 
 use crate::alloc::assert_memory_limit;
 use crate::damage::SECTOR_BYTES;
-use crate::input::Input;
+use crate::input::FuzzInput;
 
 const SLOT_STRIDE_BYTES: usize = SLOT_STRIDE as usize;
 
-/// End of the fields in a slot. After them comes a flag, which counts as set if any bit is set, and then zeros.
+/// Offset where the fields of a checkpoint slot end. A flag (true if non-zero) and zero padding follow.
 const FIELDS_END: usize = 136;
 
-/// Maximum number of flipped bits in a slot. At this length its crc32 detects every change of fewer than six bits.
+/// Maximum number of flipped bits in a checkpoint slot. At this length its crc32 detects every change of
+/// fewer than six bits.
 const BIT_FLIPS_MAX: usize = 3;
 
-/// Checks the guarantees of this module.
+/// Checks that the newest valid slot of the log checkpoint file is selected and that corrupt slots are detected.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
     check_generated_file(data);
@@ -30,7 +33,7 @@ pub fn check(data: &[u8]) {
 
 fn check_raw_bytes(data: &[u8]) {
     let slot = assert_memory_limit("decode_slot", 0, || decode_slot(data));
-    let parsed = assert_memory_limit("Slots::parse", 0, || Slots::parse(data));
+    let parsed = assert_memory_limit("Slots::parse", 0, || CheckpointSlots::parse(data));
     let second = decode_slot(data.get(SLOT_STRIDE_BYTES..).unwrap_or_default());
     assert_eq!(parsed, select_slot(slot, second));
     if let Ok((sequence, mark)) = slot {
@@ -44,8 +47,11 @@ fn check_raw_bytes(data: &[u8]) {
     }
 }
 
-/// An independent implementation of the slot selection rule.
-fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark), SlotError>) -> Slots {
+/// Reference implementation of how the newest valid slot of the checkpoint file is selected.
+fn select_slot(
+    first: Result<(u64, LogCheckpoint), SlotError>,
+    second: Result<(u64, LogCheckpoint), SlotError>,
+) -> CheckpointSlots {
     let one_bad = first.is_err() || second.is_err();
     let newest = [first, second]
         .into_iter()
@@ -53,22 +59,22 @@ fn select_slot(first: Result<(u64, Mark), SlotError>, second: Result<(u64, Mark)
         .rev()
         .max_by_key(|(sequence, _)| *sequence);
     match newest {
-        Some((sequence, mark)) => Slots::Read {
+        Some((sequence, mark)) => CheckpointSlots::Read {
             mark,
             sequence,
             one_bad,
         },
-        None => Slots::Lost,
+        None => CheckpointSlots::Lost,
     }
 }
 
-/// Checks a file written by the log writer, after simulated disk errors.
+/// Checks a checkpoint file written by the log writer, after simulated disk errors.
 fn check_generated_file(data: &[u8]) {
-    let mut input = Input::new(data);
-    let sequence = input.number().min(u64::MAX - 1);
-    let marks = [arbitrary_mark(&mut input), arbitrary_mark(&mut input)];
+    let mut input = FuzzInput::new(data);
+    let sequence = input.read_number().min(u64::MAX - 1);
+    let marks = [arbitrary_checkpoint(&mut input), arbitrary_checkpoint(&mut input)];
     let mut file = vec![0; 2 * SLOT_STRIDE_BYTES];
-    // The newer record can be in either slot.
+    // The newer checkpoint can be in either of the file's two slots.
     let newer = input.number_below(2);
     let sequences = if newer == 1 {
         [sequence, sequence + 1]
@@ -88,8 +94,8 @@ fn check_generated_file(data: &[u8]) {
     assert_selected_slot(&file, newer, marks, damaged);
 }
 
-/// Flips one bit of each byte in each slot, a different one in each run.
-fn check_bit_flips(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
+/// Flips one bit in each byte of both checkpoint slots. The bit position varies between runs.
+fn check_bit_flips(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], bit: usize) {
     let mut file = file.to_vec();
     for slot in 0..2 {
         let mut damaged = [false; 2];
@@ -102,11 +108,11 @@ fn check_bit_flips(file: &[u8], newer: usize, marks: [Mark; 2], bit: usize) {
     }
 }
 
-/// Damages a slot or the zeros after it. Returns true if the bytes of the slot itself have changed.
-fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
+/// Corrupts a checkpoint slot or its zero padding. Returns true if the slot itself changed.
+fn corrupt_slot(input: &mut FuzzInput<'_>, file: &mut [u8], slot: usize) -> bool {
     let start = slot * SLOT_STRIDE_BYTES;
     let before = file[start..start + SLOT_BYTES].to_vec();
-    match input.u8() % 4 {
+    match input.read_u8() % 4 {
         0 => {}
         1 => {
             for _ in 0..1 + input.number_below(BIT_FLIPS_MAX) {
@@ -117,57 +123,57 @@ fn corrupt_slot(input: &mut Input<'_>, file: &mut [u8], slot: usize) -> bool {
         _ => {
             let beside = start + SLOT_BYTES..start + SLOT_STRIDE_BYTES;
             let byte = beside.start + input.number_below(beside.len());
-            file[byte] = input.u8();
+            file[byte] = input.read_u8();
         }
     }
     file[start..start + SLOT_BYTES] != before
 }
 
-fn assert_selected_slot(file: &[u8], newer: usize, marks: [Mark; 2], damaged: [bool; 2]) {
+fn assert_selected_slot(file: &[u8], newer: usize, marks: [LogCheckpoint; 2], damaged: [bool; 2]) {
     let older = 1 - newer;
     let expected = match (damaged[newer], damaged[older]) {
         (true, true) => None,
         (true, false) => Some((marks[older], true)),
         (false, other) => Some((marks[newer], other)),
     };
-    let found = match Slots::parse(file) {
-        Slots::Read { mark, one_bad, .. } => Some((mark, one_bad)),
-        Slots::Lost | Slots::Missing => None,
+    let found = match CheckpointSlots::parse(file) {
+        CheckpointSlots::Read { mark, one_bad, .. } => Some((mark, one_bad)),
+        CheckpointSlots::Lost | CheckpointSlots::Missing => None,
     };
     assert_eq!(found, expected, "damaged: {damaged:?}, newer: {newer}");
 }
 
-fn arbitrary_mark(input: &mut Input<'_>) -> Mark {
+fn arbitrary_checkpoint(input: &mut FuzzInput<'_>) -> LogCheckpoint {
     let some = |number: u64| (number != 0).then_some(number);
     let some_cluster = |id: u128| (id != 0).then_some(ClusterId(id));
-    Mark {
-        cluster_id: some_cluster(input.u128()),
-        node_id: NodeId(input.number()),
-        incarnation: Incarnation(input.u64()),
-        boot: Boot(input.number()),
-        suspicion: some(input.number()).map(Boot),
-        term: Term(input.number()),
-        vote: some(input.number()).map(NodeId),
+    LogCheckpoint {
+        cluster_id: some_cluster(input.read_u128()),
+        node_id: NodeId(input.read_number()),
+        incarnation: Incarnation(input.read_u64()),
+        boot: Boot(input.read_number()),
+        suspicion: some(input.read_number()).map(Boot),
+        term: Term(input.read_number()),
+        vote: some(input.read_number()).map(NodeId),
         synced: LogBase {
-            id: entry_id(input),
-            checksum: Checksum(input.u32()),
+            id: arbitrary_entry_id(input),
+            checksum: Checksum(input.read_u32()),
         },
-        snapshot: entry_id(input),
-        former_cluster_id: some_cluster(input.u128()),
-        is_old_copy: input.u8() % 2 == 1,
+        snapshot: arbitrary_entry_id(input),
+        former_cluster_id: some_cluster(input.read_u128()),
+        is_old_copy: input.read_u8() % 2 == 1,
     }
 }
 
-fn entry_id(input: &mut Input<'_>) -> EntryId {
+fn arbitrary_entry_id(input: &mut FuzzInput<'_>) -> EntryId {
     EntryId {
-        term: Term(input.number()),
-        index: Index(input.number()),
+        term: Term(input.read_number()),
+        index: Index(input.read_number()),
     }
 }
 
-/// Seed inputs: a slot, a file, and corrupted versions of both.
+/// Seed inputs: a checkpoint slot, a checkpoint file, and corrupted versions of both.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
-    let mark = Mark {
+    let mark = LogCheckpoint {
         cluster_id: Some(ClusterId(0xc1)),
         node_id: NodeId(1),
         incarnation: Incarnation(77),
@@ -175,14 +181,14 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
         suspicion: Some(Boot(2)),
         term: Term(5),
         vote: Some(NodeId(2)),
-        ..Mark::default()
+        ..LogCheckpoint::default()
     };
     let slot = encode_slot(9, &mark).to_vec();
     let mut file = slot.clone();
     file.resize(SLOT_STRIDE_BYTES, 0);
     file.extend(encode_slot(
         10,
-        &Mark {
+        &LogCheckpoint {
             term: Term(6),
             ..mark
         },

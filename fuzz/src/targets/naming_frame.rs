@@ -1,29 +1,29 @@
-//! `engine::discovery::wire`: frames between registries, including forwarded requests.
+//! `engine::discovery::wire`: naming replication frames between nodes, including forwarded requests.
 //!
 //! * Any bytes give an error, a message of an unknown kind, or a message that encodes to a frame with the same meaning.
-//! * The memory stays within the multiple of the input that protobuf needs for its smallest elements. Large frames have
+//! * Memory usage is bounded by the input size times the worst-case expansion of protobuf decoding. Large frames have
 //!   a lower limit, which that module tests itself: a change takes about 200 bytes, and as few as two on the wire.
 
 use std::sync::Arc;
 
 use bytes::Bytes;
-use domain::distro::{IncompleteData, Message, OriginDigest};
+use domain::distro::{IncompleteRegistryStatus, Message, OriginDigest};
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Batch, Body, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordKey,
-    Revision, Stamp,
+    BUCKET_COUNT, Batch, BucketPage, Delta, Instance, Kind, LogicalTimes, Origin, Owner, RecordBody,
+    RecordKey, Revision, Timestamp,
 };
 use engine::discovery::forward::{Frame, Reply, Request};
-use engine::discovery::wire::{decode_forward, decode_message, encode_forward, encode_message};
+use engine::discovery::wire::{decode_forward_frame, decode_message, encode_forward_frame, encode_message};
 use engine::discovery::{InstanceOperation, OperationKind, OperationResult};
 
 use crate::alloc::assert_memory_limit;
 
-/// Maximum memory per byte of input: an empty change, twice while its list grows, and the value into which it is
-/// converted.
+/// Maximum memory per input byte. It covers an empty registry delta, its copy during list reallocation, and the
+/// converted value.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 640;
 
-/// Checks the guarantees of this module.
+/// Checks that registry frames decode without panicking and round-trip.
 pub fn check(data: &[u8]) {
     let frame = Bytes::copy_from_slice(data);
     let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * data.len() + (4 << 10);
@@ -31,13 +31,13 @@ pub fn check(data: &[u8]) {
     if let Ok(Some(message)) = message {
         assert_eq!(decode_message(encode_message(&message)), Ok(Some(message)));
     }
-    let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward(frame));
+    let forward = assert_memory_limit("a forwarded act", bytes_max, || decode_forward_frame(frame));
     if let Ok(Some(forward)) = forward {
-        assert_eq!(decode_forward(encode_forward(&forward)), Ok(Some(forward)));
+        assert_eq!(decode_forward_frame(encode_forward_frame(&forward)), Ok(Some(forward)));
     }
 }
 
-/// Seed inputs: a frame of each kind.
+/// Seed inputs: a frame of each message type.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let mut seeds = vec![("seed-empty".to_owned(), Vec::new())];
     for (number, message) in sample_messages().iter().enumerate() {
@@ -46,7 +46,7 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
     for (number, frame) in forwarded_request_frames().iter().enumerate() {
         seeds.push((
             format!("seed-forward-{number:02}"),
-            encode_forward(frame).to_vec(),
+            encode_forward_frame(frame).to_vec(),
         ));
     }
     seeds
@@ -56,22 +56,24 @@ const ORIGIN: Origin = Origin { node: 2, boot: 7 };
 
 fn sample_messages() -> Vec<Message> {
     let times = LogicalTimes {
-        lists: Stamp(1_790_000_060_000),
-        records: Stamp(1_790_000_000_000),
+        lists: Timestamp(1_790_000_060_000),
+        records: Timestamp(1_790_000_000_000),
     };
     let heard = |absent_ms| OriginDigest {
         origin: ORIGIN,
         known: Revision(300),
         newest: Revision(302),
-        sums: Box::new(std::array::from_fn(|bucket| bucket as u64 * 0x0101_0101)),
-        silent_ms: 40,
+        checksums: Box::new(std::array::from_fn(|bucket| bucket as u64 * 0x0101_0101)),
+        since_contact_ms: 40,
         absent_ms,
     };
     vec![
         Message::Hello {
             origin: ORIGIN,
-            knows: Some((Origin { node: 1, boot: 3 }, Revision(12))),
-            lacks: Some(IncompleteData { awaits_ms: 14_000 }),
+            known_revision: Some((Origin { node: 1, boot: 3 }, Revision(12))),
+            incomplete: Some(IncompleteRegistryStatus {
+                remaining_wait_ms: 14_000,
+            }),
         },
         Message::Changes(Arc::new(Batch {
             origin: ORIGIN,
@@ -79,25 +81,25 @@ fn sample_messages() -> Vec<Message> {
             through: Revision(4),
             deltas: sample_deltas(),
         })),
-        Message::Known {
+        Message::Ack {
             origin: ORIGIN,
             known: Revision(4),
-            go_on: true,
+            resume: true,
         },
         Message::Verify {
-            heard: vec![heard(None), heard(Some(1_500))],
+            digests: vec![heard(None), heard(Some(1_500))],
             times,
-            lacks: None,
-            begin_again: true,
+            incomplete: None,
+            resync: true,
         },
-        Message::Alive { times },
-        Message::AskVerify,
-        Message::Ask {
+        Message::Heartbeat { times },
+        Message::RequestDigests,
+        Message::RequestBuckets {
             origin: ORIGIN,
             buckets: vec![0, 7, BUCKET_COUNT - 1],
             after: None,
         },
-        Message::Ask {
+        Message::RequestBuckets {
             origin: ORIGIN,
             buckets: vec![7],
             after: sample_deltas().pop().map(|delta| delta.key),
@@ -113,41 +115,41 @@ fn sample_messages() -> Vec<Message> {
     ]
 }
 
-/// A change of each kind, for two services.
+/// Returns one registry delta of each type, for two services.
 fn sample_deltas() -> Vec<Delta> {
-    let live = Body::Live {
-        instance: instance(),
+    let live = RecordBody::Live {
+        instance: sample_instance(),
         healthy: true,
     };
     let bodies = [
-        (Owner::Beats, Some(live.clone())),
+        (Owner::Heartbeats, Some(live.clone())),
         (
             Owner::Connection("1790000000000_10.0.0.9_40000".into()),
             Some(live),
         ),
-        (Owner::Beats, Some(Body::Tombstone { keep_ms: 90_000 })),
-        (Owner::Beats, None),
+        (Owner::Heartbeats, Some(RecordBody::Tombstone { keep_ms: 90_000 })),
+        (Owner::Heartbeats, None),
     ];
     let numbered = bodies.into_iter().zip(1u16..);
     numbered
         .map(|((owner, body), number)| Delta {
             key: RecordKey {
-                service: service(if number < 4 { "orders" } else { "users" }),
+                service: sample_service(if number < 4 { "orders" } else { "users" }),
                 endpoint: Endpoint::new("10.0.0.1", 8_080 + number, ""),
                 owner,
             },
             revision: Revision(number.into()),
-            written: body.map(|body| (Stamp(1_790_000_000_000), body)),
-            service_stamp: Stamp(1_790_000_000_001),
+            written: body.map(|body| (Timestamp(1_790_000_000_000), body)),
+            service_stamp: Timestamp(1_790_000_000_001),
         })
         .collect()
 }
 
-fn service(name: &str) -> ServiceKey {
+fn sample_service(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::new("dev"), "DEFAULT_GROUP", name)
 }
 
-fn instance() -> Arc<Instance> {
+fn sample_instance() -> Arc<Instance> {
     Arc::new(Instance {
         weight: 2.5,
         enabled: false,
@@ -158,7 +160,7 @@ fn instance() -> Arc<Instance> {
 }
 
 fn forwarded_request_frames() -> Vec<Frame> {
-    let full = instance();
+    let full = sample_instance();
     let operations = [
         OperationKind::Register {
             instance: Arc::clone(&full),
@@ -169,33 +171,33 @@ fn forwarded_request_frames() -> Vec<Frame> {
         OperationKind::Beat { full: None },
         OperationKind::Beat { full: Some(full) },
     ];
-    let done = [
-        OperationResult::Yes,
+    let result = [
+        OperationResult::Success,
         OperationResult::Beat { interval_ms: 5_000 },
         OperationResult::UnknownBeat,
         OperationResult::WrongKind(Kind::Ephemeral),
         OperationResult::WrongKind(Kind::Persistent),
         OperationResult::Full,
-        OperationResult::NotHere,
+        OperationResult::NotExecuted,
     ];
-    let requests = operations.map(|what| {
+    let requests = operations.map(|kind| {
         Frame::Request(Request {
             id: 300,
-            asked: Stamp(1_790_000_000_000),
-            above: Stamp(1_789_999_999_000),
+            received_timestamp: Timestamp(1_790_000_000_000),
+            highest_known_timestamp: Timestamp(1_789_999_999_000),
             operation: InstanceOperation {
-                service: service("orders"),
+                service: sample_service("orders"),
                 endpoint: Endpoint::new("host.example", 80, "c1"),
-                what,
+                kind,
             },
         })
     });
     let mut records = sample_deltas().into_iter();
-    let replies = done.map(|done| {
+    let replies = result.map(|result| {
         let record = records.next().map(|delta| (ORIGIN, delta));
         Frame::Reply(Reply {
             id: 301,
-            done,
+            result,
             record,
         })
     });

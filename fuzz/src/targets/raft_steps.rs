@@ -15,31 +15,33 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use raft::{
     AppendReply, Body, Boot, Change, Checksum, Config, Configuration, DiskSpaceLevel, Entry, EntryId,
-    EntryKind, HardState, Identity, Index, Input as Step, Load, LoadResult, LoadTarget, LogBase, Message,
-    NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotWork, Status,
-    Term, Token,
+    EntryKind, HardState, Identity, Index, Input as Step, LoadRequest, LoadResult, LoadTarget, LogBase,
+    Message, NodeId, Persist, Proposal, ProposalId, Raft, ReadId, RecoveredState, SnapshotMeta, SnapshotTask,
+    Status, Term, Token,
 };
 
-use crate::input::Input;
-use crate::messages::{ReceiverState, arbitrary_message, configuration, incarnation, member, membership};
+use crate::input::FuzzInput;
+use crate::messages::{
+    ReceiverState, arbitrary_membership, arbitrary_message, node_incarnation, build_member, membership_with_voters,
+};
 use crate::mutate::SplitMix64;
 
-/// Number of inputs in a run.
+/// Maximum number of actions applied to the Raft node per fuzz input.
 const STEPS_MAX: usize = 600;
 
 const OWN_ID: NodeId = NodeId(1);
 
-/// Checks the guarantees of this module.
+/// Drives one Raft node with actions derived from the input, and checks its safety invariants.
 pub fn check(data: &[u8]) {
-    let mut input = Input::new(data);
-    let mut node = Node::new(&mut input);
+    let mut input = FuzzInput::new(data);
+    let mut node = SimulatedNode::new(&mut input);
     for _ in 0..STEPS_MAX {
         if input.is_empty() {
             break;
         }
         node.perform_arbitrary_action(&mut input);
-        // Sometimes several inputs are processed before the effects are taken.
-        if !input.one_in(6) {
+        // Sometimes run several actions before collecting the Raft node's output.
+        if !input.chance_one_in(6) {
             node.process_effects();
         }
     }
@@ -52,16 +54,16 @@ pub fn check(data: &[u8]) {
 
 /// Contents of the simulated disk.
 #[derive(Clone, Debug, Default)]
-struct Disk {
+struct SimulatedDisk {
     log: ReceiverState,
-    /// The membership in effect at the log base.
+    /// The membership in effect at the log's compaction point.
     configuration: Configuration,
     hard: HardState,
     suspicion: Option<Boot>,
     snapshot: Option<SnapshotMeta>,
 }
 
-impl Disk {
+impl SimulatedDisk {
     fn last_index(&self) -> Index {
         Index(self.log.last_index())
     }
@@ -81,7 +83,7 @@ impl Disk {
                 checksum: meta.checksum,
             };
             self.log.log.clear();
-            // The membership is encoded in the record of the base, so it must be decoded unchanged.
+            // The membership is stored with the log's compaction point, so it must round-trip.
             let decoded = Configuration::decode(&meta.configuration.encode());
             self.configuration = decoded.expect("a membership that comes back");
         }
@@ -128,7 +130,7 @@ impl Disk {
                 "a cut beside the log"
             );
             if let Some((_, configuration)) = self
-                .configurations()
+                .stored_memberships()
                 .into_iter()
                 .rfind(|(at, _)| *at <= base.id.index)
             {
@@ -150,7 +152,7 @@ impl Disk {
     /// True if the log writer would abort the process instead of writing entries with a different checksum chain. Only
     /// a faulty leader can cause this, and only if entries are replaced whose predecessor is no longer in memory. In
     /// all other cases the core drops such entries itself.
-    fn would_abort(&self, persist: &Persist) -> bool {
+    fn would_abort_on_write(&self, persist: &Persist) -> bool {
         let Some((from, first)) = persist.truncate_from.zip(persist.entries.first()) else {
             return false;
         };
@@ -158,7 +160,7 @@ impl Disk {
         persist.reset_to.is_none() && before.is_none_or(|before| before.checksum != first.previous)
     }
 
-    fn configurations(&self) -> Vec<(Index, Configuration)> {
+    fn stored_memberships(&self) -> Vec<(Index, Configuration)> {
         let base = self.log.base.id.index;
         let is_known = base.0 > 0 || !self.configuration.members.is_empty();
         let at_base = is_known.then(|| (base, self.configuration.clone()));
@@ -197,7 +199,7 @@ impl Disk {
             sizes: Vec::new(),
             last: last.id,
             last_checksum: last.checksum,
-            configurations: self.configurations(),
+            configurations: self.stored_memberships(),
             applied: applied.max(base.id.index),
             snapshot: self.snapshot.clone(),
             suspicion: self.suspicion,
@@ -207,56 +209,56 @@ impl Disk {
 
 // --- the node -------------------------------------------------------------------------------------
 
-/// A node with the state that its driver keeps.
-struct Node {
+/// A Raft node with its simulated disk and state machine.
+struct SimulatedNode {
     raft: Raft,
     config: Config,
     seed: u64,
     boot: u64,
     /// The data that would survive a crash now.
-    disk: Disk,
+    disk: SimulatedDisk,
     /// The data after all issued writes, as in the page cache.
-    page: Disk,
+    page_cache: SimulatedDisk,
     /// Writes that were issued and are not confirmed yet.
     queue: VecDeque<Persist>,
     token: Token,
-    loads: VecDeque<Load>,
-    /// Last index that was emitted for applying, and last index that was applied.
-    given: Index,
+    loads: VecDeque<LoadRequest>,
+    /// Last log index handed to the state machine, and last index that it has applied.
+    emitted: Index,
     applied: Index,
-    making: Option<Index>,
+    pending_snapshot: Option<Index>,
     installing: Option<SnapshotMeta>,
     /// Reads that have no response yet.
     readers: BTreeSet<ReadId>,
     next_id: u64,
     /// The node for which this node has voted in each term, according to its messages.
     votes: BTreeMap<Term, NodeId>,
-    /// Status after the last step.
+    /// Raft status after the previous action.
     status: Status,
 }
 
-impl Node {
-    fn new(input: &mut Input<'_>) -> Node {
-        let choice = input.u8();
-        let config = config(input);
+impl SimulatedNode {
+    fn new(input: &mut FuzzInput<'_>) -> SimulatedNode {
+        let choice = input.read_u8();
+        let config = small_limits_config(input);
         let disk = initial_disk(choice);
         let applied = disk.log.base.id.index;
-        let seed = u64::from(input.u8());
+        let seed = u64::from(input.read_u8());
         let raft = start_raft(config, 1, disk.recovered_state(applied), seed);
         let status = raft.status();
-        Node {
+        SimulatedNode {
             raft,
             config,
             seed,
             boot: 1,
-            page: disk.clone(),
+            page_cache: disk.clone(),
             disk,
             queue: VecDeque::new(),
             token: Token(0),
             loads: VecDeque::new(),
-            given: applied,
+            emitted: applied,
             applied,
-            making: None,
+            pending_snapshot: None,
             installing: None,
             readers: BTreeSet::new(),
             next_id: 1,
@@ -265,8 +267,8 @@ impl Node {
         }
     }
 
-    fn perform_arbitrary_action(&mut self, input: &mut Input<'_>) {
-        match input.u8() % 32 {
+    fn perform_arbitrary_action(&mut self, input: &mut FuzzInput<'_>) {
+        match input.read_u8() % 32 {
             0..=2 => (0..=input.number_below(8)).for_each(|_| self.raft.step(Step::Tick)),
             3..=14 => {
                 let message = arbitrary_message(input, &self.receiver_state());
@@ -274,25 +276,25 @@ impl Node {
             }
             15 | 16 => self.propose(input),
             17 => self.change_membership(input),
-            18 => self.read(input),
+            18 => self.request_read(input),
             19 => {
                 let (id, to) = (
                     ProposalId(self.next_request_id()),
-                    input.read_bool().then(|| NodeId(u64::from(input.u8() % 5))),
+                    input.read_bool().then(|| NodeId(u64::from(input.read_u8() % 5))),
                 );
                 self.raft.step(Step::Transfer { id, to });
             }
             20..=23 => self.confirm_writes(1 + input.number_below(3)),
-            24 => self.apply(input),
+            24 => self.apply_committed(input),
             25 => {
-                let index = self.applied.0.saturating_sub(u64::from(input.u8() % 4));
+                let index = self.applied.0.saturating_sub(u64::from(input.read_u8() % 4));
                 self.raft.step(Step::Compact(Index(index)));
             }
             26 | 27 => self.complete_disk_read(input),
             28 => self.complete_snapshot_work(input),
             29 => self
                 .raft
-                .step(Step::Unreachable(NodeId(u64::from(input.u8() % 5)))),
+                .step(Step::Unreachable(NodeId(u64::from(input.read_u8() % 5)))),
             30 => {
                 let space = [
                     DiskSpaceLevel::Ample,
@@ -302,7 +304,7 @@ impl Node {
                 ][input.number_below(4)];
                 self.raft.step(Step::Space(space));
             }
-            _ if input.one_in(4) => {
+            _ if input.chance_one_in(4) => {
                 self.process_effects();
                 self.restart(input.number_below(4));
             }
@@ -314,7 +316,7 @@ impl Node {
         ReceiverState {
             term: self.raft.status().term.0,
             boot: self.boot,
-            ..self.page.log.clone()
+            ..self.page_cache.log.clone()
         }
     }
 
@@ -323,7 +325,7 @@ impl Node {
         self.next_id
     }
 
-    fn propose(&mut self, input: &mut Input<'_>) {
+    fn propose(&mut self, input: &mut FuzzInput<'_>) {
         let proposals = (0..input.number_below(3)).map(|_| Proposal {
             id: ProposalId(self.next_request_id()),
             payload: Bytes::copy_from_slice(input.length_prefixed_bytes()),
@@ -333,13 +335,13 @@ impl Node {
         self.raft.step(Step::Propose(proposals));
     }
 
-    fn change_membership(&mut self, input: &mut Input<'_>) {
-        let id = 1 + u64::from(input.u8() % 4);
-        let mut member = member(id);
-        if input.one_in(8) {
+    fn change_membership(&mut self, input: &mut FuzzInput<'_>) {
+        let id = 1 + u64::from(input.read_u8() % 4);
+        let mut member = build_member(id);
+        if input.chance_one_in(8) {
             member.address = input.read_string();
         }
-        let change = match input.u8() % 3 {
+        let change = match input.read_u8() % 3 {
             0 => Change::Add(member),
             1 => Change::Remove(NodeId(id)),
             _ => Change::Readdress(member),
@@ -348,7 +350,7 @@ impl Node {
         self.raft.step(Step::Change { id, change });
     }
 
-    fn read(&mut self, input: &mut Input<'_>) {
+    fn request_read(&mut self, input: &mut FuzzInput<'_>) {
         let ids: Vec<ReadId> = (0..input.number_below(4))
             .map(|_| ReadId(self.next_request_id()))
             .collect();
@@ -356,17 +358,17 @@ impl Node {
         self.raft.step(Step::ReadIndex(ids));
     }
 
-    fn apply(&mut self, input: &mut Input<'_>) {
-        let waiting = self.given.0.saturating_sub(self.applied.0);
+    fn apply_committed(&mut self, input: &mut FuzzInput<'_>) {
+        let waiting = self.emitted.0.saturating_sub(self.applied.0);
         if waiting == 0 || self.installing.is_some() {
             return;
         }
-        self.applied = Index(self.applied.0 + 1 + input.u8() as u64 % waiting);
+        self.applied = Index(self.applied.0 + 1 + input.read_u8() as u64 % waiting);
         self.raft.step(Step::Applied(self.applied));
     }
 
     /// Completes a disk read: correctly, with `Loaded::Gone`, or with entries that are not from the log.
-    fn complete_disk_read(&mut self, input: &mut Input<'_>) {
+    fn complete_disk_read(&mut self, input: &mut FuzzInput<'_>) {
         if self.loads.is_empty() {
             return;
         }
@@ -374,7 +376,7 @@ impl Node {
         let Some(load) = self.loads.remove(place) else {
             return;
         };
-        let result = match (load.what, input.u8()) {
+        let result = match (load.target, input.read_u8()) {
             (_, 0xf8..) => LoadResult::Gone,
             (LoadTarget::Entries { range, bytes_max }, odd) => {
                 let first = range.start.0.saturating_sub(u64::from(odd == 0xf7));
@@ -425,19 +427,19 @@ impl Node {
         }
     }
 
-    fn complete_snapshot_work(&mut self, input: &mut Input<'_>) {
+    fn complete_snapshot_work(&mut self, input: &mut FuzzInput<'_>) {
         if let Some(meta) = self.installing.take() {
-            (self.applied, self.given) = (meta.last.index, meta.last.index);
+            (self.applied, self.emitted) = (meta.last.index, meta.last.index);
             self.raft.step(Step::Installed(meta));
             return;
         }
-        let Some(at_least) = self.making.take() else {
+        let Some(at_least) = self.pending_snapshot.take() else {
             return;
         };
         let point = self.disk.log.log_position_at(self.applied.0);
         let known = self.raft.configuration_at(self.applied).cloned();
         let meta = match (point, known) {
-            (Some(point), Some(configuration)) if self.applied >= at_least && !input.one_in(4) => {
+            (Some(point), Some(configuration)) if self.applied >= at_least && !input.chance_one_in(4) => {
                 Some(SnapshotMeta {
                     last: point.id,
                     checksum: point.checksum,
@@ -450,12 +452,12 @@ impl Node {
         };
         if meta.is_some() {
             self.disk.snapshot = meta.clone();
-            self.page.snapshot = meta.clone();
+            self.page_cache.snapshot = meta.clone();
         }
-        self.raft.step(Step::SnapshotMade(meta));
+        self.raft.step(Step::SnapshotCreated(meta));
     }
 
-    /// Makes the next writes durable, and sends their messages.
+    /// Makes the oldest pending writes durable, and sends the Raft messages that waited for them.
     fn confirm_writes(&mut self, count: usize) {
         let mut confirmed = None;
         for _ in 0..count {
@@ -480,15 +482,15 @@ impl Node {
         for persist in self.queue.drain(..).take(written) {
             self.disk.write(&persist, Boot(self.boot));
         }
-        self.page = self.disk.clone();
+        self.page_cache = self.disk.clone();
         self.boot += 1;
         if self.installing.take().is_some() || self.applied < self.disk.log.base.id.index {
             self.applied = self.applied.max(self.disk.log.base.id.index);
         }
-        self.given = self.applied;
+        self.emitted = self.applied;
         self.loads.clear();
         self.readers.clear();
-        self.making = None;
+        self.pending_snapshot = None;
         self.token = Token(0);
         let recovered = self.disk.recovered_state(self.applied);
         self.raft = start_raft(self.config, self.boot, recovered, self.seed);
@@ -497,13 +499,13 @@ impl Node {
 
     // --- invariants -----------------------------------------------------------------------------
 
-    /// Takes the effects of a step, checks them, and stores them.
+    /// Collects the Raft node's output (writes, messages, committed entries), checks it, and records it.
     fn process_effects(&mut self) {
         let effects = self.raft.take_effects();
         if effects
             .persist
             .as_ref()
-            .is_some_and(|persist| self.page.would_abort(persist))
+            .is_some_and(|persist| self.page_cache.would_abort_on_write(persist))
         {
             self.restart(usize::MAX);
             return;
@@ -513,10 +515,10 @@ impl Node {
         }
         for entry in effects.apply {
             assert!(
-                entry.id.index == self.given.next(),
+                entry.id.index == self.emitted.next(),
                 "applies {} after {}",
                 entry.id.index,
-                self.given
+                self.emitted
             );
             let at = entry.id.index.0;
             let found = self.disk.log.log_position_at(at).map(|point| point.id);
@@ -524,7 +526,7 @@ impl Node {
                 found == Some(entry.id),
                 "applies {at}, the disk has {found:?} there"
             );
-            self.given = entry.id.index;
+            self.emitted = entry.id.index;
         }
         if let Some(persist) = effects.persist {
             assert!(
@@ -534,7 +536,7 @@ impl Node {
                 self.token
             );
             self.token = persist.token;
-            self.page.write(&persist, Boot(self.boot));
+            self.page_cache.write(&persist, Boot(self.boot));
             self.queue.push_back(persist);
         }
         self.loads.extend(effects.load);
@@ -547,8 +549,8 @@ impl Node {
         }
         match effects.snapshot {
             None => {}
-            Some(SnapshotWork::Make { at_least }) => self.making = Some(at_least),
-            Some(SnapshotWork::Install(meta)) => {
+            Some(SnapshotTask::Create { at_least }) => self.pending_snapshot = Some(at_least),
+            Some(SnapshotTask::Install(meta)) => {
                 assert!(
                     self.disk.log.base.id == meta.last,
                     "an install before the log starts there"
@@ -577,10 +579,10 @@ impl Node {
             self.disk.last_index()
         );
         assert!(
-            now.last == self.page.last_index(),
+            now.last == self.page_cache.last_index(),
             "the log ends at {}, it was given {}",
             now.last,
-            self.page.last_index()
+            self.page_cache.last_index()
         );
         self.status = now;
     }
@@ -635,15 +637,15 @@ impl Node {
 fn start_raft(config: Config, boot: u64, recovered: RecoveredState, seed: u64) -> Raft {
     let identity = Identity {
         id: OWN_ID,
-        incarnation: incarnation(1),
+        incarnation: node_incarnation(1),
         boot: Boot(boot),
     };
     Raft::new(config, identity, recovered, seed).expect("a sound configuration")
 }
 
-/// A configuration with small limits, so that inputs reach all of them.
-fn config(input: &mut Input<'_>) -> Config {
-    let choice = input.u8();
+/// Returns a Raft configuration with limits small enough for the fuzzer to reach.
+fn small_limits_config(input: &mut FuzzInput<'_>) -> Config {
+    let choice = input.read_u8();
     Config {
         heartbeat_ticks: 2,
         election_ticks: 5,
@@ -662,16 +664,16 @@ fn config(input: &mut Input<'_>) -> Config {
 }
 
 /// Initial states: a bootstrap node, a member of a three-node cluster, a joint membership, and a node without any data;
-/// healthy or suspect, with a log that starts at the beginning or later.
-fn initial_disk(choice: u8) -> Disk {
-    let mut disk = Disk {
+/// healthy or suspected of data loss, with a log that starts at the beginning or later.
+fn initial_disk(choice: u8) -> SimulatedDisk {
+    let mut disk = SimulatedDisk {
         suspicion: (choice & 0x30 == 0x30).then_some(Boot(1)),
-        ..Disk::default()
+        ..SimulatedDisk::default()
     };
     let configuration = match choice & 3 {
-        0 => membership([1, 2, 3]),
-        1 => membership([1]),
-        2 => configuration(&mut Input::new(&[0x07, 0xf5])),
+        0 => membership_with_voters([1, 2, 3]),
+        1 => membership_with_voters([1]),
+        2 => arbitrary_membership(&mut FuzzInput::new(&[0x07, 0xf5])),
         _ => return disk,
     };
     let base = LogBase {
@@ -689,7 +691,7 @@ fn initial_disk(choice: u8) -> Disk {
             term: Term(1),
             index: Index(1),
         };
-        disk.log.log = vec![Entry::seal(
+        disk.log.log = vec![Entry::with_checksum(
             id,
             EntryKind::Configuration,
             configuration.encode(),
@@ -708,9 +710,9 @@ fn initial_disk(choice: u8) -> Disk {
 /// Seed inputs: random bytes for each initial state.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let run = |n: u8| {
-        let mut dice = SplitMix64::new(u64::from(n));
-        let length = 300 + dice.next_below(900);
-        let mut bytes = dice.bytes(length);
+        let mut rng = SplitMix64::new(u64::from(n));
+        let length = 300 + rng.next_below(900);
+        let mut bytes = rng.random_bytes(length);
         bytes[0] = n;
         (format!("seed-{n:02}"), bytes)
     };

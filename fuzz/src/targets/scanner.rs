@@ -1,4 +1,4 @@
-//! `storage::journal::scan`, which checks fjall's journals before fjall reads them.
+//! `storage::journal::scan`, which checks fjall's journals (WAL files) before fjall reads them.
 //!
 //! * For any bytes the scan agrees with a simple reader of the documented format (below) about which batches are
 //!   intact. An intact part is also intact by itself. Zeros after it change nothing. The scan allocates nothing.
@@ -6,22 +6,22 @@
 //!   and never other data. If an intact batch follows the damage, the scan reports this. That distinguishes damage from
 //!   an incomplete write.
 
-use storage::journal::{Item, Scan, scan, scan_items};
+use storage::journal::{BatchItem, JournalScan, scan, scan_items};
 
 use crate::alloc::assert_memory_limit;
-use crate::damage::Damage;
-use crate::input::Input;
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
 
-/// Maximum number of batches in a generated journal.
+/// Maximum number of batches in a generated WAL file.
 const BATCHES_MAX: usize = 12;
 
 /// An operation in this test: keyspace, key, value, and whether it is a removal.
 type Operation = (u64, Vec<u8>, Vec<u8>, bool);
 
-/// Checks the guarantees of this module.
+/// Checks the WAL file scanner against a reference reader, and on corrupted files.
 pub fn check(data: &[u8]) {
     check_raw_bytes(data);
-    check_generated_journal(data);
+    check_generated_wal_file(data);
 }
 
 // --- any bytes ------------------------------------------------------------------------------------
@@ -37,7 +37,7 @@ fn check_raw_bytes(data: &[u8]) {
     let (intact, same) = scan_all(&data[..found.valid_bytes as usize]);
     assert_eq!(
         intact,
-        Scan {
+        JournalScan {
             bad: None,
             ..found.clone()
         }
@@ -58,13 +58,13 @@ fn check_raw_bytes(data: &[u8]) {
     }
 }
 
-fn scan_all(bytes: &[u8]) -> (Scan, Vec<Operation>) {
+fn scan_all(bytes: &[u8]) -> (JournalScan, Vec<Operation>) {
     let mut operations = Vec::new();
     let found = scan_items(bytes, &mut |item| operations.push(to_operation(&item)));
     (found, operations)
 }
 
-fn to_operation(item: &Item<'_>) -> Operation {
+fn to_operation(item: &BatchItem<'_>) -> Operation {
     (
         item.keyspace,
         item.key.to_vec(),
@@ -78,7 +78,7 @@ fn to_operation(item: &Item<'_>) -> Operation {
 fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     let (mut batches, mut end, mut operations) = (0, 0, Vec::new());
     let mut last = None;
-    while let Some((sequence, length, more)) = reference_batch(&data[end..]) {
+    while let Some((sequence, length, more)) = parse_reference_batch(&data[end..]) {
         let follows = last.is_none_or(|last| sequence > last && sequence - last <= 1 << 32);
         if !follows || sequence >= 1 << 62 {
             break;
@@ -91,7 +91,7 @@ fn reference_scan(data: &[u8]) -> (u64, u64, Vec<Operation>) {
     (batches, end as u64, operations)
 }
 
-fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
+fn parse_reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
     let number = |at: usize, length: usize| {
         let bytes = data.get(at..at + length)?;
         Some(
@@ -133,39 +133,39 @@ fn reference_batch(data: &[u8]) -> Option<(u64, usize, Vec<Operation>)> {
 
 // --- a journal ------------------------------------------------------------------------------------
 
-/// A generated journal.
-struct Journal {
+/// A generated fjall WAL file, with the offsets of its batches.
+struct GeneratedWalFile {
     bytes: Vec<u8>,
     /// Beginning and end of each batch, and the number of operations up to its end.
     batches: Vec<(usize, usize, usize)>,
     operations: Vec<Operation>,
 }
 
-fn check_generated_journal(data: &[u8]) {
-    let mut input = Input::new(data);
-    let journal = Journal::write(&mut input);
+fn check_generated_wal_file(data: &[u8]) {
+    let mut input = FuzzInput::new(data);
+    let journal = GeneratedWalFile::write(&mut input);
     let whole = scan_all(&journal.bytes);
     assert_eq!(whole.1, journal.operations);
     assert!(whole.0.bad.is_none());
     let mut bytes = journal.bytes.clone();
     for _ in 0..1 + input.number_below(3) {
-        if let Some(damage) = Damage::choose(&mut input, journal.bytes.len()) {
+        if let Some(damage) = FileCorruption::from_input(&mut input, journal.bytes.len()) {
             damage.apply(&mut bytes);
         }
     }
     journal.assert_scan_returns_prefix(&bytes);
 }
 
-impl Journal {
-    fn write(input: &mut Input<'_>) -> Journal {
-        let mut journal = Journal {
+impl GeneratedWalFile {
+    fn write(input: &mut FuzzInput<'_>) -> GeneratedWalFile {
+        let mut journal = GeneratedWalFile {
             bytes: Vec::new(),
             batches: Vec::new(),
             operations: Vec::new(),
         };
-        let mut sequence = u64::from(input.u32());
+        let mut sequence = u64::from(input.read_u32());
         for _ in 0..1 + input.number_below(BATCHES_MAX) {
-            sequence += 1 + u64::from(input.u8());
+            sequence += 1 + u64::from(input.read_u8());
             let operations: Vec<Operation> = (0..1 + input.number_below(4))
                 .map(|_| arbitrary_operation(input))
                 .collect();
@@ -211,11 +211,11 @@ impl Journal {
     }
 }
 
-fn arbitrary_operation(input: &mut Input<'_>) -> Operation {
-    let keyspace = u64::from(input.u8() % 3);
-    let removed = input.one_in(8);
+fn arbitrary_operation(input: &mut FuzzInput<'_>) -> Operation {
+    let keyspace = u64::from(input.read_u8() % 3);
+    let removed = input.chance_one_in(8);
     let key_length = input.number_below(12);
-    let key = input.bytes(key_length).to_vec();
+    let key = input.read_bytes(key_length).to_vec();
     let value = if removed {
         Vec::new()
     } else {
@@ -244,8 +244,8 @@ fn encode_batch(sequence: u64, operations: &[Operation]) -> Vec<u8> {
     out
 }
 
-/// Seed inputs: journals of a few batches, intact and corrupted, and nested batch headers, which are the worst case for
-/// the search.
+/// Seed inputs: WAL files of a few batches, intact and corrupted, and nested batch headers, which are the
+/// worst case for the search for intact batches after a corruption.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     let put = |key: &[u8], value: &[u8]| (1, key.to_vec(), value.to_vec(), false);
     let mut journal = encode_batch(5, &[put(b"a", b"one"), put(b"b", b"two")]);

@@ -1,28 +1,28 @@
-//! `migration::r_nacos`: transfer files, which may come from an untrusted source.
+//! `migration::r_nacos`: r-nacos export files, which may come from an untrusted source.
 //!
 //! * Any bytes give an error, or items that round-trip through JSON, the form in which they are sent to the server.
 //! * Memory usage stays within a multiple of the input, regardless of the declared lengths.
 
 use migration::item::{Item, SourceEvent};
-use migration::r_nacos::{MAGIC, read_transfer};
+use migration::r_nacos::{MAGIC, read_export_file};
 
 use crate::alloc::assert_memory_limit;
 
 /// Maximum memory per byte of input: each version of a config becomes a change with all its attributes.
 const MEMORY_PER_INPUT_BYTE_MAX: usize = 1_024;
 
-/// Checks the guarantees of this module.
+/// Checks that an r-nacos export file is parsed in bounded memory and that its items round-trip through JSON.
 pub fn check(data: &[u8]) {
     let with_head = [MAGIC, data].concat();
     for file in [data, &with_head] {
         let bytes_max = MEMORY_PER_INPUT_BYTE_MAX * file.len() + (64 << 10);
         let mut items = Vec::new();
-        // An error is one of the two allowed results.
+        // Parse errors are allowed; only a panic or excessive memory usage fails the check.
         drop(assert_memory_limit("a transfer file", bytes_max, || {
-            read_transfer(file, &mut |found| {
+            read_export_file(file, &mut |found| {
                 items.extend(match found {
                     SourceEvent::Item(item) => Some(item),
-                    SourceEvent::Left(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
+                    SourceEvent::Skipped(_) | SourceEvent::Configs(_) | SourceEvent::Notice(..) => None,
                 });
                 Ok(())
             })
@@ -30,7 +30,7 @@ pub fn check(data: &[u8]) {
         for item in items {
             let json = serde_json::to_vec(&item).expect("an item has a form in JSON");
             let again: Item = serde_json::from_slice(&json).expect("and is read from there");
-            // The last digit of a weight may differ.
+            // Skip instances: a floating-point weight may not round-trip exactly.
             if !matches!(item, Item::Instance(_)) {
                 assert_eq!(again, item);
             }
@@ -38,7 +38,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Seed inputs: records of each table.
+/// Seed inputs: records for each table of an r-nacos export file.
 pub fn seeds() -> Vec<(String, Vec<u8>)> {
     vec![
         (

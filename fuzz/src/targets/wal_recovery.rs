@@ -18,33 +18,33 @@ use std::sync::{Arc, Mutex, Once, OnceLock, mpsc};
 
 use bytes::Bytes;
 use raft::{Boot, Entry, EntryId, EntryKind, HardState, Index, LogBase, NodeId, Persist, Term, Token};
-use storage::mark::{Mark, Slots};
+use storage::checkpoint::{CheckpointSlots, LogCheckpoint};
 use storage::{ClusterId, DataDir, OpenedStorage, Options, Table, Volume, WriterEvent, WriterHandle};
 
-use crate::damage::Damage;
-use crate::input::Input;
-use crate::messages::{incarnation, membership};
+use crate::damage::FileCorruption;
+use crate::input::FuzzInput;
+use crate::messages::{node_incarnation, membership_with_voters};
 
 const CLUSTER: ClusterId = ClusterId(0xc1);
 const ROWS_TABLE: Table = Table(1);
 
-/// Number of batches in a directory, and of entries in a batch.
+/// Number of WAL batches in each generated data directory, and of log entries per batch.
 const BATCHES: u64 = 4;
 const BATCH_ENTRIES: u64 = 3;
 
 /// Maximum number of corruptions in one directory.
 const CORRUPTIONS_MAX: usize = 3;
 
-/// Checks the guarantees of this module.
+/// Corrupts a data directory as the input specifies, opens it twice, and checks the recovered data.
 pub fn check(data: &[u8]) {
     ignore_third_party_panics();
-    let mut input = Input::new(data);
+    let mut input = FuzzInput::new(data);
     let images = data_dir_images();
     let image = &images[input.number_below(images.len())];
     let files = image.corrupted_files(&mut input);
     let dir = super::temp_dir();
     image.write(dir.path(), &files);
-    let mark = readable_mark(&files);
+    let mark = readable_checkpoint(&files);
     let first = image.open(dir.path(), &files, mark);
     let second = image.open(dir.path(), &files, mark);
     match first {
@@ -56,7 +56,7 @@ pub fn check(data: &[u8]) {
     }
 }
 
-/// Result of opening a directory.
+/// Result of opening a possibly corrupt data directory.
 #[derive(Debug, PartialEq)]
 enum OpenOutcome {
     Healthy { last: Index },
@@ -75,38 +75,38 @@ struct FileImage {
 /// A data directory, and the data that was written to it.
 struct DataDirImage {
     /// All directories below the root, including empty ones, which fjall needs.
-    folders: Vec<PathBuf>,
+    directories: Vec<PathBuf>,
     files: Vec<FileImage>,
     /// Entries starting at index 1.
     entries: Vec<Entry>,
-    /// Position of each batch in the journal, and its last index.
+    /// Position of each batch in the WAL file, and its last index.
     batches: Vec<(usize, usize, Index)>,
-    /// Path of the journal in `wal/`.
+    /// Path of the WAL file in `wal/`.
     journal: String,
     hard: HardState,
     boot: Boot,
     applied: Index,
     /// The recorded vote and fsync position, before any corruption.
-    mark: Mark,
+    mark: LogCheckpoint,
 }
 
 // --- invariants -----------------------------------------------------------------------------------
 
 impl DataDirImage {
-    fn corrupted_files(&self, input: &mut Input<'_>) -> Vec<FileImage> {
+    fn corrupted_files(&self, input: &mut FuzzInput<'_>) -> Vec<FileImage> {
         let mut files = self.files.clone();
         for _ in 0..input.number_below(CORRUPTIONS_MAX + 1) {
-            // Half of the damage affects the most important files.
-            let chosen = match input.u8() {
+            // Half of the corruptions target the files that recovery depends on most.
+            let chosen = match input.read_u8() {
                 0..=95 => files.iter().position(|file| file.name.ends_with(&self.journal)),
                 96..=127 => files.iter().position(|file| file.name == Path::new("mark")),
                 other => Some(usize::from(other) % files.len()),
             };
             let file = &mut files[chosen.expect("journal and mark are there")];
-            if let Some(damage) = Damage::choose(input, file.bytes.len()) {
+            if let Some(damage) = FileCorruption::from_input(input, file.bytes.len()) {
                 damage.apply(&mut file.bytes);
                 file.length = match damage {
-                    Damage::Cut { length } if input.read_bool() => length as u64,
+                    FileCorruption::Truncate { length } if input.read_bool() => length as u64,
                     _ => file.length,
                 };
             }
@@ -114,8 +114,8 @@ impl DataDirImage {
         files
     }
 
-    fn open(&self, dir: &Path, files: &[FileImage], mark: Option<Mark>) -> OpenOutcome {
-        let opened = match DataDir::open(dir).and_then(|directory| directory.start(options())) {
+    fn open(&self, dir: &Path, files: &[FileImage], mark: Option<LogCheckpoint>) -> OpenOutcome {
+        let opened = match DataDir::open(dir).and_then(|directory| directory.start(storage_options())) {
             Ok(opened) => opened,
             Err(error) => {
                 assert!(error.to_string().len() > 20, "refused without a word: {error}");
@@ -147,7 +147,7 @@ impl DataDirImage {
         OpenOutcome::Healthy { last }
     }
 
-    /// Checks that the log is a part of what was written.
+    /// Checks that the recovered log contains only entries that were written.
     fn assert_log_is_prefix(&self, opened: &OpenedStorage) {
         let (base, last) = (opened.recovered.base, opened.recovered.last);
         assert_eq!(opened.identity.id, NodeId(1));
@@ -196,8 +196,8 @@ impl DataDirImage {
         assert!(expected.next().is_none(), "rows are missing");
     }
 
-    /// Checks that missing batches were damaged, from the first missing one on. An intact batch after a damaged one
-    /// proves that the damaged one had been synced.
+    /// Checks that recovery dropped only corrupt WAL batches. An intact batch after a corrupt one proves that
+    /// the corrupt one had been synced.
     fn assert_no_intact_batch_lost(&self, last: Index, files: &[FileImage]) {
         let now = file_content(files, &format!("wal/{}", self.journal));
         let before = file_content(&self.files, &format!("wal/{}", self.journal));
@@ -212,10 +212,10 @@ impl DataDirImage {
 }
 
 /// The vote and fsync position that can still be read after the corruption.
-fn readable_mark(files: &[FileImage]) -> Option<Mark> {
-    match Slots::parse(file_content(files, "mark")) {
-        Slots::Read { mark, .. } => Some(mark),
-        Slots::Missing | Slots::Lost => None,
+fn readable_checkpoint(files: &[FileImage]) -> Option<LogCheckpoint> {
+    match CheckpointSlots::parse(file_content(files, "mark")) {
+        CheckpointSlots::Read { mark, .. } => Some(mark),
+        CheckpointSlots::Missing | CheckpointSlots::Lost => None,
     }
 }
 
@@ -238,7 +238,7 @@ fn data_dir_images() -> &'static [DataDirImage] {
 }
 
 /// A running log writer.
-struct Writer {
+struct RunningLogWriter {
     handle: Option<WriterHandle>,
     completions: mpsc::Receiver<WriterEvent>,
     token: u64,
@@ -246,7 +246,7 @@ struct Writer {
     entries: Vec<Entry>,
 }
 
-impl Writer {
+impl RunningLogWriter {
     fn persist(&mut self, persist: Persist) {
         self.token += 1;
         let token = Token(self.token);
@@ -270,7 +270,7 @@ impl Writer {
                 "x".repeat(index.0 as usize)
             ));
             let id = EntryId { term, index };
-            let entry = Entry::seal(id, EntryKind::Command, payload, self.last.checksum);
+            let entry = Entry::with_checksum(id, EntryKind::Command, payload, self.last.checksum);
             self.last = LogBase {
                 id,
                 checksum: entry.checksum,
@@ -287,12 +287,12 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let dir = super::temp_dir();
     let mut directory = DataDir::open(dir.path()).expect("a folder");
     directory
-        .begin_init(NodeId(1), incarnation(1), Some(CLUSTER))
+        .begin_init(NodeId(1), node_incarnation(1), Some(CLUSTER))
         .expect("begun");
     directory
-        .finish_init(CLUSTER, Some(&membership([1, 2, 3])))
+        .finish_init(CLUSTER, Some(&membership_with_voters([1, 2, 3])))
         .expect("formed");
-    let opened = directory.start(options()).expect("open");
+    let opened = directory.start(storage_options()).expect("open");
     let boot = opened.identity.boot;
     let founding = opened
         .reader
@@ -302,7 +302,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let handle = opened.writer.start(move |completion| {
         let _ = completed.send(completion);
     });
-    let mut writer = Writer {
+    let mut writer = RunningLogWriter {
         handle: Some(handle.expect("a thread")),
         completions,
         token: 0,
@@ -312,7 +312,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         },
         entries: founding,
     };
-    let journal = newest_journal(&dir.path().join("wal"));
+    let journal = newest_wal_file(&dir.path().join("wal"));
     let mut batches = Vec::new();
     let mut hard = opened.recovered.hard_state;
     for batch in 0..BATCHES {
@@ -338,7 +338,7 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
     let applied = Index(1 + BATCH_ENTRIES * BATCHES / 2);
     apply_entries(&opened.tables, &writer.entries, applied);
     if is_cut {
-        let configuration = membership([1, 2, 3]);
+        let configuration = membership_with_voters([1, 2, 3]);
         let meta = opened
             .snapshots
             .create_from_view(&opened.tables.view(), &configuration)
@@ -363,13 +363,13 @@ fn create_image(is_closed: bool, is_cut: bool) -> DataDirImage {
         writer.handle.take().expect("running").close();
     }
     // Files copied at this point look as they would after a crash: they contain everything written, synced or not.
-    let (folders, files) = read_files(dir.path());
-    let mark = readable_mark(&files).expect("a mark");
+    let (directories, files) = read_files(dir.path());
+    let mark = readable_checkpoint(&files).expect("a mark");
     if let Some(handle) = writer.handle.take() {
         handle.close();
     }
     DataDirImage {
-        folders,
+        directories,
         files,
         entries: writer.entries,
         batches,
@@ -400,7 +400,7 @@ fn apply_entries(tables: &storage::Tables, entries: &[Entry], applied: Index) {
 }
 
 /// Options that report sufficient disk space, regardless of the actual disk.
-fn options() -> Options {
+fn storage_options() -> Options {
     let volume = Volume {
         free_bytes: 1 << 40,
         total_bytes: 1 << 41,
@@ -411,7 +411,7 @@ fn options() -> Options {
     }
 }
 
-fn newest_journal(database: &Path) -> PathBuf {
+fn newest_wal_file(database: &Path) -> PathBuf {
     let files = fs::read_dir(database)
         .expect("readable")
         .flatten()
@@ -457,9 +457,9 @@ fn read_files(root: &Path) -> (Vec<PathBuf>, Vec<FileImage>) {
 }
 
 impl DataDirImage {
-    /// Creates the directory with these files.
+    /// Writes these files to disk as a data directory.
     fn write(&self, root: &Path, files: &[FileImage]) {
-        for dir in &self.folders {
+        for dir in &self.directories {
             fs::create_dir_all(root.join(dir)).expect("created");
         }
         for content in files {
@@ -512,7 +512,8 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
 mod tests {
     use super::*;
 
-    /// A check that accepts every rejection would never fail. So undamaged directories must open.
+    /// Intact directories must open. Otherwise a storage layer that rejects everything would pass this
+    /// target.
     #[test]
     fn undamaged_directory_is_healthy_and_complete() {
         for image in data_dir_images() {
@@ -526,9 +527,9 @@ mod tests {
         }
     }
 
-    /// A member recovers from most damage, so random inputs rarely lead to a rejection.
+    /// A cluster member recovers from most corruption, so random inputs rarely make it refuse to start.
     #[test]
-    fn directory_without_format_file_and_mark_is_rejected() {
+    fn directory_without_format_and_checkpoint_files_is_rejected() {
         for image in data_dir_images() {
             let mut files = image.files.clone();
             files.retain(|file| file.name != Path::new("FORMAT") && file.name != Path::new("mark"));
@@ -539,18 +540,18 @@ mod tests {
     }
 
     #[test]
-    fn random_damage_yields_healthy_and_suspect_directories() {
+    fn random_corruption_yields_both_clean_recovery_and_suspected_data_loss() {
         ignore_third_party_panics();
         let mut seen = [0; 3];
-        let mut dice = crate::mutate::SplitMix64::new(7);
+        let mut rng = crate::mutate::SplitMix64::new(7);
         for _ in 0..80 {
-            let data = dice.bytes(24);
-            let mut input = Input::new(&data);
+            let data = rng.random_bytes(24);
+            let mut input = FuzzInput::new(&data);
             let image = &data_dir_images()[input.number_below(data_dir_images().len())];
             let files = image.corrupted_files(&mut input);
             let dir = super::super::temp_dir();
             image.write(dir.path(), &files);
-            match image.open(dir.path(), &files, readable_mark(&files)) {
+            match image.open(dir.path(), &files, readable_checkpoint(&files)) {
                 OpenOutcome::Healthy { .. } => seen[0] += 1,
                 OpenOutcome::Suspect => seen[1] += 1,
                 OpenOutcome::Refused => seen[2] += 1,

@@ -25,7 +25,7 @@ pub enum CheckResult {
     /// No order is consistent with all responses. The message names the operation that could not be linearized in the
     /// longest attempt.
     Violation(String),
-    /// Too many operations with unknown outcomes overlap.
+    /// The search gave up, because too many operations with unknown outcomes overlap.
     Undecided,
 }
 
@@ -49,7 +49,7 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
     let all: Vec<&Operation> = operations
         .iter()
         .copied()
-        .filter(|operation| is_informative(operation))
+        .filter(|operation| constrains_linearization(operation))
         .collect();
     let seen: HashSet<u32> = all.iter().copied().flat_map(observed_value).collect();
     let without_unseen: Vec<&Operation> = all
@@ -62,14 +62,14 @@ pub fn check_register(operations: &[&Operation]) -> CheckResult {
             _ => true,
         })
         .collect();
-    match Search::new(&without_unseen).run() {
+    match LinearizationSearch::new(&without_unseen).run() {
         found if found == CheckResult::Linearizable || without_unseen.len() == all.len() => found,
-        _ => Search::new(&all).run(),
+        _ => LinearizationSearch::new(&all).run(),
     }
 }
 
 /// Rejected operations had no effect, and a read without a response gives no information.
-fn is_informative(operation: &Operation) -> bool {
+fn constrains_linearization(operation: &Operation) -> bool {
     match operation.answer {
         OperationResult::Refused => false,
         OperationResult::Unknown => operation.action != Action::Read,
@@ -88,7 +88,7 @@ fn observed_value(operation: &Operation) -> Option<u32> {
 
 /// Returns the value of the register after this operation, or `None` if its response is impossible for the current
 /// `value`.
-fn apply(operation: &Operation, value: u32) -> Option<u32> {
+fn apply_to_register(operation: &Operation, value: u32) -> Option<u32> {
     match (operation.action, operation.answer) {
         (Action::Read, OperationResult::Value(read)) => (read == value).then_some(value),
         (Action::Write(new), _) => Some(new),
@@ -101,13 +101,13 @@ fn apply(operation: &Operation, value: u32) -> Option<u32> {
 
 /// State of the register after the operations linearized so far.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Hash)]
-struct State {
+struct RegisterState {
     value: u32,
     /// True if the last linearized operation has an unknown outcome. The next operation must then depend on its effect.
     to_be_seen: bool,
 }
 
-impl State {
+impl RegisterState {
     /// Returns the state after this operation, or `None` if the operation cannot come next or can be pruned.
     ///
     /// An unknown operation may never have happened. Linearizing it is useful only if it changes the value and the next
@@ -119,7 +119,7 @@ impl State {
         if self.to_be_seen && blind {
             return None;
         }
-        let value = apply(operation, self.value)?;
+        let value = apply_to_register(operation, self.value)?;
         let unknown = operation.answer == OperationResult::Unknown;
         if unknown && value == self.value {
             return None;
@@ -162,15 +162,18 @@ impl LinearizedSet {
 #[derive(Debug, Default)]
 struct VisitedCache {
     /// For each set of known operations and state: the sets of unknown operations that were linearized to reach it.
-    spent: HashMap<(Vec<u64>, State), Vec<Vec<u64>>>,
+    unknown_sets: HashMap<(Vec<u64>, RegisterState), Vec<Vec<u64>>>,
     count: usize,
 }
 
 impl VisitedCache {
     /// Caches a pair. Returns false if it can be pruned: the same known operations and state were already reached with
     /// a subset of these unknown operations, which allows at least the same continuations.
-    fn insert(&mut self, placed: &LinearizedSet, state: State) -> bool {
-        let spent = self.spent.entry((placed.known.clone(), state)).or_default();
+    fn insert(&mut self, placed: &LinearizedSet, state: RegisterState) -> bool {
+        let spent = self
+            .unknown_sets
+            .entry((placed.known.clone(), state))
+            .or_default();
         let covers = |less: &Vec<u64>| {
             less.iter()
                 .zip(&placed.unknown)
@@ -194,20 +197,20 @@ struct HistoryEvent {
 
 /// State of the search. Events of operations that are not yet linearized form a doubly linked list of indexes into
 /// `events`. Index 0 is the list head.
-struct Search<'a> {
+struct LinearizationSearch<'a> {
     operations: &'a [&'a Operation],
     events: Vec<HistoryEvent>,
     next: Vec<usize>,
     previous: Vec<usize>,
     /// Index of each operation's return event; 0 if it has none.
     return_of: Vec<usize>,
-    /// For each delete with an unknown outcome, the one that was invoked before it.
+    /// For each delete with an unknown outcome, the previous delete with an unknown outcome.
     delete_before: Vec<Option<usize>>,
     /// Number of operations with a known outcome that are not yet linearized.
     required: usize,
 }
 
-impl<'a> Search<'a> {
+impl<'a> LinearizationSearch<'a> {
     fn new(operations: &'a [&'a Operation]) -> Self {
         let mut moments = Vec::new();
         let mut required = 0;
@@ -270,8 +273,8 @@ impl<'a> Search<'a> {
     fn run(mut self) -> CheckResult {
         let mut remembered = VisitedCache::default();
         let mut placed = LinearizedSet::empty(self.operations.len());
-        let mut taken: Vec<(usize, State)> = Vec::new();
-        let mut state = State {
+        let mut taken: Vec<(usize, RegisterState)> = Vec::new();
+        let mut state = RegisterState {
             value: ABSENT,
             to_be_seen: false,
         };
@@ -280,7 +283,7 @@ impl<'a> Search<'a> {
         while self.required > 0 {
             assert!(
                 at != 0,
-                "an operation with a known outcome has a return before the end"
+                "the search passed the end of the history with a completed operation not yet linearized"
             );
             let HistoryEvent { operation, returns } = self.events[at];
             if !returns {
@@ -325,9 +328,9 @@ impl<'a> Search<'a> {
     /// linearizing it later cannot yield additional results.
     fn backtrack(
         &mut self,
-        taken: &mut Vec<(usize, State)>,
+        taken: &mut Vec<(usize, RegisterState)>,
         placed: &mut LinearizedSet,
-    ) -> Option<(usize, State)> {
+    ) -> Option<(usize, RegisterState)> {
         loop {
             let (place, before) = taken.pop()?;
             let operation = self.events[place].operation;
@@ -385,7 +388,7 @@ mod tests {
     use crate::chaos::history::HistoryTimestamp;
     use loadtest::content::SeededRng;
 
-    fn operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
+    fn build_operation(action: Action, answer: OperationResult, from: u64, to: u64) -> Operation {
         let moment = |order| HistoryTimestamp { order, micros: order };
         Operation {
             client: 0,
@@ -402,78 +405,78 @@ mod tests {
         check_register(&operations.iter().collect::<Vec<_>>())
     }
 
-    fn write(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Write(value), OperationResult::Applied, from, to)
+    fn write_operation(value: u32, from: u64, to: u64) -> Operation {
+        build_operation(Action::Write(value), OperationResult::Applied, from, to)
     }
 
-    fn read(value: u32, from: u64, to: u64) -> Operation {
-        operation(Action::Read, OperationResult::Value(value), from, to)
+    fn read_operation(value: u32, from: u64, to: u64) -> Operation {
+        build_operation(Action::Read, OperationResult::Value(value), from, to)
     }
 
     #[test]
     fn read_observes_preceding_write() {
         assert_eq!(
-            check_operations(&[write(1, 0, 1), read(1, 2, 3)]),
+            check_operations(&[write_operation(1, 0, 1), read_operation(1, 2, 3)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), read(0, 2, 3)]),
+            check_operations(&[write_operation(1, 0, 1), read_operation(0, 2, 3)]),
             CheckResult::Violation(_)
         ));
         assert_eq!(
-            check_operations(&[write(1, 0, 3), read(0, 1, 2)]),
+            check_operations(&[write_operation(1, 0, 3), read_operation(0, 1, 2)]),
             CheckResult::Linearizable
         );
     }
 
     #[test]
     fn reads_are_monotonic() {
-        let back = [write(1, 0, 1), write(2, 2, 9), read(2, 3, 4), read(1, 5, 6)];
+        let back = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(2, 3, 4), read_operation(1, 5, 6)];
         assert!(matches!(check_operations(&back), CheckResult::Violation(_)));
-        let forth = [write(1, 0, 1), write(2, 2, 9), read(1, 3, 4), read(2, 5, 6)];
+        let forth = [write_operation(1, 0, 1), write_operation(2, 2, 9), read_operation(1, 3, 4), read_operation(2, 5, 6)];
         assert_eq!(check_operations(&forth), CheckResult::Linearizable);
     }
 
     #[test]
     fn unknown_write_applies_at_most_once_after_invocation() {
-        let unknown = |from, to| operation(Action::Write(7), OperationResult::Unknown, from, to);
+        let unknown = |from, to| build_operation(Action::Write(7), OperationResult::Unknown, from, to);
         assert_eq!(
-            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5), read(7, 6, 8)]),
+            check_operations(&[unknown(0, 1), write_operation(1, 2, 3), read_operation(1, 4, 5), read_operation(7, 6, 8)]),
             CheckResult::Linearizable
         );
         assert_eq!(
-            check_operations(&[unknown(0, 1), write(1, 2, 3), read(1, 4, 5)]),
+            check_operations(&[unknown(0, 1), write_operation(1, 2, 3), read_operation(1, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[read(7, 0, 1), unknown(2, 3)]),
+            check_operations(&[read_operation(7, 0, 1), unknown(2, 3)]),
             CheckResult::Violation(_)
         ));
         let twice = [
             unknown(0, 1),
-            read(7, 2, 3),
-            write(1, 4, 5),
-            read(1, 6, 7),
-            read(7, 8, 9),
+            read_operation(7, 2, 3),
+            write_operation(1, 4, 5),
+            read_operation(1, 6, 7),
+            read_operation(7, 8, 9),
         ];
         assert!(matches!(check_operations(&twice), CheckResult::Violation(_)));
     }
 
     #[test]
     fn unread_write_can_explain_cas_mismatch() {
-        let cas = operation(
+        let cas = build_operation(
             Action::Cas { expected: 1, new: 2 },
             OperationResult::Mismatch,
             4,
             5,
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), cas.clone()]),
+            check_operations(&[write_operation(1, 0, 1), cas.clone()]),
             CheckResult::Violation(_)
         ));
-        let unseen = operation(Action::Write(3), OperationResult::Unknown, 2, 3);
+        let unseen = build_operation(Action::Write(3), OperationResult::Unknown, 2, 3);
         assert_eq!(
-            check_operations(&[write(1, 0, 1), unseen, cas]),
+            check_operations(&[write_operation(1, 0, 1), unseen, cas]),
             CheckResult::Linearizable
         );
     }
@@ -481,7 +484,7 @@ mod tests {
     #[test]
     fn only_one_of_two_competing_cas_succeeds() {
         let cas = |new, from, to| {
-            operation(
+            build_operation(
                 Action::Cas { expected: 1, new },
                 OperationResult::Applied,
                 from,
@@ -489,24 +492,24 @@ mod tests {
             )
         };
         assert_eq!(
-            check_operations(&[write(1, 0, 1), cas(2, 2, 3), read(2, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), cas(2, 2, 3), read_operation(2, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
+            check_operations(&[write_operation(1, 0, 1), cas(2, 2, 6), cas(3, 3, 5)]),
             CheckResult::Violation(_)
         ));
     }
 
     #[test]
     fn deleted_register_is_absent() {
-        let delete = operation(Action::Delete, OperationResult::Applied, 2, 3);
+        let delete = build_operation(Action::Delete, OperationResult::Applied, 2, 3);
         assert_eq!(
-            check_operations(&[write(1, 0, 1), delete.clone(), read(0, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), delete.clone(), read_operation(0, 4, 5)]),
             CheckResult::Linearizable
         );
         assert!(matches!(
-            check_operations(&[write(1, 0, 1), delete, read(1, 4, 5)]),
+            check_operations(&[write_operation(1, 0, 1), delete, read_operation(1, 4, 5)]),
             CheckResult::Violation(_)
         ));
     }
@@ -534,21 +537,21 @@ mod tests {
 
     /// Generates operations that take effect in the middle of their duration. One in fourteen has an unknown outcome.
     fn linearizable_history(seed: u64) -> Vec<Operation> {
-        let mut dice = SeededRng::new(seed);
+        let mut rng = SeededRng::new(seed);
         let mut history = Vec::new();
         let mut value = ABSENT;
         for number in 1..=100_u32 {
             // Times are multiples of 1,000 plus a unique offset, so that no two are equal.
             let effect = u64::from(number) * 1000;
             let unique = u64::from(number);
-            let from = effect.saturating_sub(dice.next_in_range(0, 3) * 1000) + unique;
-            let to = effect + dice.next_in_range(0, 3) * 1000 + 500 + unique;
-            let unknown = dice.chance(7);
-            let (action, answer) = match dice.next_below(4) {
+            let from = effect.saturating_sub(rng.next_in_range(0, 3) * 1000) + unique;
+            let to = effect + rng.next_in_range(0, 3) * 1000 + 500 + unique;
+            let unknown = rng.chance(7);
+            let (action, response) = match rng.next_below(4) {
                 0 => (Action::Read, OperationResult::Value(value)),
                 1 => (Action::Delete, OperationResult::Applied),
                 2 => {
-                    let expected = if dice.chance(50) { value } else { number + 1000 };
+                    let expected = if rng.chance(50) { value } else { number + 1000 };
                     let hit = expected == value;
                     (
                         Action::Cas {
@@ -564,17 +567,21 @@ mod tests {
                 }
                 _ => (Action::Write(number), OperationResult::Applied),
             };
-            let happens = !unknown || dice.chance(50);
-            match (action, answer) {
+            let happens = !unknown || rng.chance(50);
+            match (action, response) {
                 (Action::Write(new) | Action::Cas { new, .. }, OperationResult::Applied) if happens => {
                     value = new
                 }
                 (Action::Delete, _) if happens => value = ABSENT,
                 _ => {}
             }
-            history.push(operation(
+            history.push(build_operation(
                 action,
-                if unknown { OperationResult::Unknown } else { answer },
+                if unknown {
+                    OperationResult::Unknown
+                } else {
+                    response
+                },
                 from,
                 to,
             ));
@@ -594,12 +601,12 @@ mod tests {
                 _ => None,
             })
             .collect();
-        let mut dice = SeededRng::new(seed ^ 0xBAD);
+        let mut rng = SeededRng::new(seed ^ 0xBAD);
         let mut reads: Vec<usize> = (0..history.len())
             .filter(|at| matches!(history[*at].answer, OperationResult::Value(_)))
             .collect();
         while !reads.is_empty() {
-            let at = reads.swap_remove(dice.next_below(reads.len()));
+            let at = reads.swap_remove(rng.next_below(reads.len()));
             let started = history[at].invoked.order;
             let stale = finished.iter().find(|(_, _, returned)| {
                 finished

@@ -1,4 +1,4 @@
-//! Evaluates a run: checks the history, and whether there was enough activity for a conclusive result.
+//! Evaluates a chaos run: checks the operation history, and whether there was enough activity for a conclusive result.
 
 use std::time::Duration;
 
@@ -19,7 +19,7 @@ pub(super) struct ActivityCounts {
     successes: usize,
     compared: usize,
     acknowledged: usize,
-    told: usize,
+    notifications: usize,
 }
 
 impl ActivityCounts {
@@ -27,8 +27,8 @@ impl ActivityCounts {
         Self {
             successes: history.success_count(),
             compared: history.cas_success_count(),
-            acknowledged: ledger.count(WriteOutcome::Done),
-            told: listeners.notification_count(),
+            acknowledged: ledger.count_with_outcome(WriteOutcome::Done),
+            notifications: listeners.notification_count(),
         }
     }
 
@@ -45,19 +45,19 @@ impl ActivityCounts {
             successes,
             compared,
             acknowledged,
-            told,
+            notifications,
         } = self;
         let seconds = usize::try_from(duration.as_secs()).unwrap_or(usize::MAX).max(1);
         let wanted = SUCCESSES_PER_SECOND * seconds;
-        report.require(successes >= wanted, || {
+        report.mark_inconclusive_unless(successes >= wanted, || {
             format!("only {successes} operations succeeded, fewer than {wanted}")
         });
-        report.require(compared > 0, || "no CAS succeeded".to_owned());
-        report.require(acknowledged >= seconds, || {
-            format!("only {acknowledged} ledger writes were acknowledged, fewer than {seconds}")
+        report.mark_inconclusive_unless(compared > 0, || "no CAS succeeded".to_owned());
+        report.mark_inconclusive_unless(acknowledged >= seconds, || {
+            format!("only {acknowledged} unique-key writes were acknowledged, expected at least {seconds}")
         });
-        report.require(told >= seconds, || {
-            format!("listeners were notified of only {told} changes, fewer than {seconds}")
+        report.mark_inconclusive_unless(notifications >= seconds, || {
+            format!("listeners were notified of only {notifications} changes, fewer than {seconds}")
         });
     }
 }
@@ -77,13 +77,13 @@ pub(super) fn check_fault_coverage(
     for group in nemesis.missing_fault_groups(history) {
         report.mark_inconclusive(format!("the requested fault {group:?} was not injected"));
     }
-    report.require(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
-        "the leader never changed".to_owned()
+    report.mark_inconclusive_unless(nemesis.fault_counts().is_empty() || leader_changes > 0, || {
+        "no fault caused a leader change".to_owned()
     });
 }
 
-/// Checks every register.
-pub(super) fn check_history(history: &History, report: &mut Report) {
+/// Checks the history of every register for linearizability.
+pub(super) fn check_linearizability(history: &History, report: &mut Report) {
     let operations = history.operations();
     let findings = checker::check(&operations);
     for (key, finding) in &findings {
@@ -92,9 +92,9 @@ pub(super) fn check_history(history: &History, report: &mut Report) {
             CheckResult::Violation(what) => {
                 report.add_violation(format!("register {key} is not linearizable: {what}"))
             }
-            CheckResult::Undecided => {
-                report.mark_inconclusive(format!("register {key}: too many unknown outcomes to decide"))
-            }
+            CheckResult::Undecided => report.mark_inconclusive(format!(
+                "register {key}: too many unknown outcomes to determine linearizability"
+            )),
         }
     }
     let count =

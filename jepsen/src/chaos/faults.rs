@@ -1,4 +1,4 @@
-//! Fault types, and their seeded order.
+//! Fault types, and the seeded random order in which they are injected.
 
 use std::collections::BTreeSet;
 
@@ -26,7 +26,7 @@ impl FaultGroup {
     /// All groups.
     pub const ALL: [Self; 5] = [Self::Kill, Self::Pause, Self::Partition, Self::Power, Self::Disk];
 
-    /// True if the group needs a separate disk for each node.
+    /// True if this fault group needs a separate disk for each node.
     #[must_use]
     pub fn needs_disks(self) -> bool {
         matches!(self, Self::Power | Self::Disk)
@@ -68,7 +68,7 @@ pub(super) enum Fault {
     FillAll,
 }
 
-/// Minimum number of nodes for a minority of several nodes, or for a ring.
+/// Minimum cluster size for partitions that form a multi-node minority or a ring.
 const MINORITY_FAULT_NODES_MIN: usize = 5;
 
 /// Fault, its group, its name, and the minimum number of nodes.
@@ -80,7 +80,7 @@ const FAULTS: [FaultSpec; 20] = [
     (Fault::IsolateLeader, FaultGroup::Partition, "isolate leader", 1),
     (Fault::PauseLeader, FaultGroup::Pause, "pause leader", 1),
     (Fault::FillAll, FaultGroup::Disk, "fill all disks", 1),
-    (Fault::PowerAll, FaultGroup::Power, "cut the power of all", 1),
+    (Fault::PowerAll, FaultGroup::Power, "cut power to all nodes", 1),
     (Fault::KillAll, FaultGroup::Kill, "kill all", 1),
     (Fault::MuteLeader, FaultGroup::Partition, "mute leader", 1),
     (Fault::KillOne, FaultGroup::Kill, "kill one", 1),
@@ -94,7 +94,7 @@ const FAULTS: [FaultSpec; 20] = [
     (
         Fault::LeaderInMinority,
         FaultGroup::Partition,
-        "leader in a minority",
+        "partition the leader into a minority",
         MINORITY_FAULT_NODES_MIN,
     ),
     (
@@ -106,14 +106,14 @@ const FAULTS: [FaultSpec; 20] = [
     (
         Fault::PowerLeader,
         FaultGroup::Power,
-        "cut the power of the leader",
+        "cut power to the leader",
         1,
     ),
-    (Fault::PowerOne, FaultGroup::Power, "cut the power of one", 1),
+    (Fault::PowerOne, FaultGroup::Power, "cut power to one node", 1),
     (Fault::FillLeader, FaultGroup::Disk, "fill the leader's disk", 1),
 ];
 
-/// The remaining faults. Each pass contains every fault once, in random order.
+/// The queue of faults to inject. Each cycle contains every fault once, in random order.
 #[derive(Debug)]
 pub(super) struct FaultSchedule {
     groups: BTreeSet<FaultGroup>,
@@ -134,7 +134,7 @@ impl FaultSchedule {
 
     /// Returns the next fault. The first pass begins with one fault of each group, so that a short run has all
     /// groups.
-    pub(super) fn next_fault(&mut self, dice: &mut SeededRng) -> Option<FaultSpec> {
+    pub(super) fn next_fault(&mut self, rng: &mut SeededRng) -> Option<FaultSpec> {
         if self.pass.is_empty() {
             let mut all: Vec<_> = FAULTS
                 .into_iter()
@@ -146,7 +146,7 @@ impl FaultSchedule {
                 0
             };
             for at in (fixed + 1..all.len()).rev() {
-                all.swap(at, fixed + dice.next_below(at - fixed + 1));
+                all.swap(at, fixed + rng.next_below(at - fixed + 1));
             }
             all.reverse();
             self.pass = all;
@@ -166,8 +166,8 @@ mod tests {
             [FaultGroup::Kill, FaultGroup::Pause, FaultGroup::Partition].into();
         for seed in 0..50 {
             for (groups, nodes, kinds) in [(&all, 5, 20), (&all, 3, 18), (&without_disks, 3, 13)] {
-                let (mut passes, mut dice) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
-                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.next_fault(&mut dice)).collect();
+                let (mut passes, mut rng) = (FaultSchedule::new(groups, nodes), SeededRng::new(seed));
+                let pass: Vec<_> = (0..kinds).filter_map(|_| passes.next_fault(&mut rng)).collect();
                 let first: BTreeSet<_> = pass.iter().take(groups.len()).map(|row| row.1).collect();
                 assert_eq!(first, *groups, "seed {seed}: {pass:?}");
                 let drawn: BTreeSet<_> = pass.iter().map(|row| row.0).collect();
@@ -178,16 +178,16 @@ mod tests {
 
     #[test]
     fn only_requested_faults_are_scheduled() {
-        let mut dice = SeededRng::new(3);
+        let mut rng = SeededRng::new(3);
         let mut passes = FaultSchedule::new(&[FaultGroup::Pause].into(), 3);
         assert!((0..20).all(|_| {
             passes
-                .next_fault(&mut dice)
+                .next_fault(&mut rng)
                 .is_some_and(|row| row.1 == FaultGroup::Pause)
         }));
         assert!(
             FaultSchedule::new(&BTreeSet::new(), 3)
-                .next_fault(&mut dice)
+                .next_fault(&mut rng)
                 .is_none()
         );
     }

@@ -36,7 +36,7 @@ pub enum OperationResult {
     Value(u32),
     /// The write, delete or compare-and-set was applied.
     Applied,
-    /// The compare-and-set found another value.
+    /// The compare-and-set failed because the current value was not the expected value.
     Mismatch,
     /// The operation may have been applied at any time after its invocation.
     Unknown,
@@ -60,7 +60,7 @@ pub struct Operation {
     pub client: usize,
     /// Index of the node that received the request.
     pub node: usize,
-    /// Number of the register.
+    /// ID of the register (test config).
     pub key: u32,
     /// The requested action.
     pub action: Action,
@@ -105,12 +105,12 @@ pub struct History {
     order: AtomicU64,
     operations: Mutex<Vec<Operation>>,
     faults: Mutex<Vec<FaultSpan>>,
-    counts: Counts,
+    counts: OperationCounts,
 }
 
-/// Counters that are read during the run.
+/// Operation counters that can be read while the test is still running.
 #[derive(Debug, Default)]
-struct Counts {
+struct OperationCounts {
     successes: AtomicUsize,
     compared: AtomicUsize,
     refused_for_space: AtomicUsize,
@@ -125,7 +125,7 @@ impl History {
             order: AtomicU64::new(0),
             operations: Mutex::default(),
             faults: Mutex::default(),
-            counts: Counts::default(),
+            counts: OperationCounts::default(),
         }
     }
 
@@ -140,7 +140,7 @@ impl History {
     /// IMPORTANT: call this *before* sending a request, and again *after* reading its response. Only then does "A
     /// returned before B was invoked" in the history imply the same in real time, which is the only ordering that the
     /// checker may use.
-    pub fn now(&self) -> HistoryTimestamp {
+    pub fn next_timestamp(&self) -> HistoryTimestamp {
         let order = self.order.fetch_add(1, Ordering::SeqCst);
         HistoryTimestamp {
             order,

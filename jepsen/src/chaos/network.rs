@@ -32,7 +32,7 @@ const CLUSTER_TOKEN: &str = "a-token-known-to-the-three-nodes-of-this-run";
 /// An unused MAC address.
 const UNUSED_MAC_ADDRESS: &str = "02:00:00:00:00:01";
 
-/// How partitions are simulated.
+/// How network partitions are simulated.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum PartitionMethod {
     /// Use network namespaces if they can be created, otherwise TCP proxies.
@@ -43,7 +43,7 @@ pub enum PartitionMethod {
     Cutter,
 }
 
-/// The network of a run.
+/// The simulated network between the nodes, whose links can be cut.
 #[derive(Debug)]
 pub struct Network {
     links: Links,
@@ -57,7 +57,7 @@ enum Links {
         /// A sleeping process per node that keeps its namespace alive.
         holders: Vec<Child>,
     },
-    Cutter(PartitionProxy),
+    Proxy(PartitionProxy),
 }
 
 /// If namespaces are requested and allowed, re-executes the command inside one and does not return. Otherwise returns
@@ -109,7 +109,7 @@ impl Network {
                 holders: create_namespaces(specs, directory)?,
             },
             PartitionMethod::Auto | PartitionMethod::Cutter => {
-                Links::Cutter(PartitionProxy::start(specs).await?)
+                Links::Proxy(PartitionProxy::start(specs).await?)
             }
         };
         let founder = specs[0].advertised.clone();
@@ -123,12 +123,12 @@ impl Network {
         })
     }
 
-    /// Name of the method, for the report.
+    /// Name of the partition method, for the report.
     #[must_use]
-    pub fn kind(&self) -> &'static str {
+    pub fn method_name(&self) -> &'static str {
         match self.links {
             Links::Namespaces { .. } => "network namespaces",
-            Links::Cutter(_) => "TCP proxy",
+            Links::Proxy(_) => "TCP proxy",
         }
     }
 
@@ -158,7 +158,7 @@ impl Network {
 
     fn set_link_cut(&self, from: usize, to: usize, cut: bool) -> anyhow::Result<()> {
         match &self.links {
-            Links::Cutter(cutter) => cutter.set_link_cut(from, to, cut),
+            Links::Proxy(cutter) => cutter.set_link_cut(from, to, cut),
             Links::Namespaces { holders } => {
                 let target = node_address(to).to_string();
                 let words: &[&str] = if cut {
@@ -184,7 +184,7 @@ impl Network {
 
     /// Registers the process behind each proxy. Not needed with namespaces.
     pub fn set_pids(&self, pids: &[Option<u32>]) {
-        if let Links::Cutter(cutter) = &self.links {
+        if let Links::Proxy(cutter) = &self.links {
             cutter.set_pids(pids);
         }
     }
@@ -204,7 +204,7 @@ impl Drop for Network {
     }
 }
 
-/// Name of the bridge's end of a node's link.
+/// Name of the bridge-side interface of a node's veth pair.
 fn link_name(place: usize) -> String {
     format!("node{}", place + 1)
 }
@@ -247,7 +247,7 @@ fn create_namespaces(specs: &mut [NodeSpec], directory: &Path) -> anyhow::Result
     Ok(holders)
 }
 
-/// `unshare` has created the namespace once its process is in a different one than this process.
+/// Waits until the `unshare` process has entered its new network namespace.
 fn wait_for_namespace(pid: u32) -> anyhow::Result<()> {
     let own = std::fs::read_link("/proc/self/ns/net")?;
     let deadline = Instant::now() + Duration::from_secs(5);

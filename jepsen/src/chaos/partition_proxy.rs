@@ -31,13 +31,13 @@ const CHUNK_BYTES: usize = 64 << 10;
 /// The proxies of all nodes.
 #[derive(Debug)]
 pub struct PartitionProxy {
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
     tasks: Vec<JoinHandle<()>>,
 }
 
 #[derive(Debug)]
-struct Shared {
-    /// Directions that are currently cut.
+struct ProxyState {
+    /// Directed links (source node, target node) that are currently cut.
     cut: watch::Sender<HashSet<(usize, usize)>>,
     /// PID of each node, by index.
     pids: Mutex<Vec<Option<u32>>>,
@@ -47,7 +47,7 @@ impl PartitionProxy {
     /// Starts a proxy for each node, and makes the node advertise its address.
     pub async fn start(specs: &mut [NodeSpec]) -> anyhow::Result<Self> {
         let (cut, _) = watch::channel(HashSet::new());
-        let shared = Arc::new(Shared {
+        let shared = Arc::new(ProxyState {
             cut,
             pids: Mutex::new(vec![None; specs.len()]),
         });
@@ -63,7 +63,7 @@ impl PartitionProxy {
         Ok(Self { shared, tasks })
     }
 
-    /// Cuts or heals one direction.
+    /// Cuts or heals the link from one node to another, in that direction only.
     pub fn set_link_cut(&self, from: usize, to: usize, cut: bool) {
         self.shared.cut.send_modify(|all| {
             if cut {
@@ -86,7 +86,7 @@ impl Drop for PartitionProxy {
     }
 }
 
-async fn accept(shared: Arc<Shared>, listener: TcpListener, place: usize, behind: SocketAddr) {
+async fn accept(shared: Arc<ProxyState>, listener: TcpListener, place: usize, behind: SocketAddr) {
     loop {
         match listener.accept().await {
             Ok((stream, dialler)) => {
@@ -105,7 +105,7 @@ async fn accept(shared: Arc<Shared>, listener: TcpListener, place: usize, behind
 
 /// Forwards the data of one connection until either side closes it.
 async fn proxy_connection(
-    shared: Arc<Shared>,
+    shared: Arc<ProxyState>,
     front: TcpStream,
     dialler: SocketAddr,
     to: usize,
@@ -193,7 +193,7 @@ mod tests {
     use loadtest::process::ScratchDir;
     use tokio::time::timeout;
 
-    /// One direction is cut, and the other stays open. The retained data arrives after healing.
+    /// Cutting a link in one direction leaves the other open. Buffered data arrives after healing.
     #[tokio::test]
     async fn one_way_cut_buffers_data_until_healed() {
         let behind = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).await.expect("listen");

@@ -8,8 +8,8 @@ use loadtest::content::SeededRng;
 use md5::{Digest as _, Md5};
 
 use super::sample::{AUDIT_TEXT, HISTORY_TEXT, SampleKind};
-use crate::image::{Content, DataDirImage, is_table};
-use crate::strace::Call;
+use crate::data_dir_image::{DataDirImage, FileContent, is_sst_file};
+use crate::strace::Syscall;
 
 /// Names of stray files: one left by NFS, and one left by a user.
 const STRAY_FILE_NAMES: [&str; 2] = [".nfs0001", "notes.txt"];
@@ -32,11 +32,11 @@ pub const INJECTED_ERRORS: [Errno; 4] = [
     EACCES,
 ];
 
-/// One fault on one sample.
+/// A test case: one fault injected into one sample data directory.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Case {
+pub struct FaultCase {
     /// The kind of sample data directory.
-    pub shape: SampleKind,
+    pub sample_kind: SampleKind,
     /// The fault to inject.
     pub fault: Fault,
 }
@@ -48,7 +48,7 @@ pub enum Fault {
     Damage(Corruption, PathBuf),
     /// The server has no permission to access this file or directory.
     Unreadable(PathBuf),
-    /// This file does not belong to the server.
+    /// An unexpected file that the server did not create.
     Stray(PathBuf),
     /// A system call fails.
     Failing(SyscallSite, Errno),
@@ -62,7 +62,7 @@ pub enum Corruption {
     /// The file is empty.
     Empty,
     /// The file is truncated.
-    Cut,
+    Truncated,
     /// One bit is flipped.
     Flipped,
     /// One bit is flipped in an old version in the config history.
@@ -74,9 +74,9 @@ pub enum Corruption {
 /// Identifies a system call during startup.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub struct SyscallSite {
-    /// Name of the call.
+    /// Name of the system call.
     pub call: String,
-    /// The file or directory that it uses; `None` for any.
+    /// The file or directory that the call accesses; `None` for any.
     pub path: Option<PathBuf>,
     /// The call's 1-based position among the matching calls of one thread. strace counts calls per thread.
     pub number: u32,
@@ -87,7 +87,7 @@ impl Fault {
         match self {
             Self::Damage(Corruption::Missing, _) => "missing",
             Self::Damage(Corruption::Empty, _) => "empty",
-            Self::Damage(Corruption::Cut, _) => "cut",
+            Self::Damage(Corruption::Truncated, _) => "cut",
             Self::Damage(Corruption::Flipped, _) => "flipped",
             Self::Damage(Corruption::History, _) => "history",
             Self::Damage(Corruption::Audit, _) => "audit",
@@ -98,13 +98,13 @@ impl Fault {
     }
 }
 
-impl fmt::Display for Case {
+impl fmt::Display for FaultCase {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let shown = |path: &Path| match path.to_string_lossy() {
             text if text.is_empty() => ".".to_owned(),
             text => text.into_owned(),
         };
-        write!(f, "{}:{}:", self.shape, self.fault.kind())?;
+        write!(f, "{}:{}:", self.sample_kind, self.fault.kind())?;
         match &self.fault {
             Fault::Damage(_, path) | Fault::Unreadable(path) | Fault::Stray(path) => {
                 f.write_str(&shown(path))
@@ -118,20 +118,24 @@ impl fmt::Display for Case {
 }
 
 impl Corruption {
-    /// Corrupts the file `path` in the image. The same seed and path always select the same relative offset in the
-    /// file.
+    /// Corrupts the file `path` in the data directory image. The same seed and path always select the same
+    /// relative offset in the file.
     pub fn apply(self, image: &mut DataDirImage, path: &Path, seed: u64) {
         let Some(mut content) = image.files.remove(path) else {
             return;
         };
-        let mut dice = case_rng(&path.to_string_lossy(), seed);
-        let anywhere = content.used.len() * dice.next_below(1 << 16) / (1 << 16);
+        let mut rng = case_rng(&path.to_string_lossy(), seed);
+        let anywhere = content.used.len() * rng.next_below(1 << 16) / (1 << 16);
         let flipped = match self {
             Self::Missing => return,
-            Self::Empty | Self::Cut => {
-                let length = if self == Self::Cut { anywhere.max(1) } else { 0 };
+            Self::Empty | Self::Truncated => {
+                let length = if self == Self::Truncated {
+                    anywhere.max(1)
+                } else {
+                    0
+                };
                 content.used.truncate(length);
-                content = Content::new(content.used);
+                content = FileContent::new(content.used);
                 None
             }
             Self::Flipped => Some(anywhere),
@@ -139,7 +143,7 @@ impl Corruption {
             Self::Audit => middle_occurrence(AUDIT_TEXT, &content).map(|(_, at)| at),
         };
         if let Some(byte) = flipped.and_then(|at| content.used.get_mut(at)) {
-            *byte ^= 1 << dice.next_below(8);
+            *byte ^= 1 << rng.next_below(8);
         }
         image.files.insert(path.to_owned(), content);
     }
@@ -147,12 +151,12 @@ impl Corruption {
 
 /// Returns the number of occurrences of `text` in the file, and the offset of the middle one, whose block contains no
 /// other kind of row.
-fn middle_occurrence(text: &str, content: &Content) -> Option<(usize, usize)> {
+fn middle_occurrence(text: &str, content: &FileContent) -> Option<(usize, usize)> {
     let found: Vec<usize> = memchr::memmem::find_iter(&content.used, text).collect();
     found.get(found.len() / 2).map(|at| (found.len(), *at))
 }
 
-/// Returns all possible faults for the files and directories of this image.
+/// Returns all possible faults for the files and directories of a data directory image.
 #[must_use]
 pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
     let mut faults = Vec::new();
@@ -161,7 +165,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
         let possible = [
             (Corruption::Missing, true),
             (Corruption::Empty, content.length > 0),
-            (Corruption::Cut, used > 1),
+            (Corruption::Truncated, used > 1),
             (Corruption::Flipped, used > 0),
         ];
         let possible = possible.into_iter().filter(|(_, is_possible)| *is_possible);
@@ -175,7 +179,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
         let tables = image
             .files
             .iter()
-            .filter(|(path, _)| path.starts_with("state") && is_table(path));
+            .filter(|(path, _)| path.starts_with("state") && is_sst_file(path));
         let fullest = tables
             .filter_map(|(path, content)| Some((middle_occurrence(text, content)?, path)))
             .max();
@@ -193,7 +197,7 @@ pub fn file_faults(image: &DataDirImage) -> Vec<Fault> {
 /// A temporary file has a different name on each start, so strace cannot filter its calls by path. Its syncs are
 /// selected by their position among all syncs, and its rename by the new name. Its other calls are skipped.
 #[must_use]
-pub fn syscall_faults(calls: &[Call], dir: &Path) -> Vec<Fault> {
+pub fn syscall_faults(calls: &[Syscall], dir: &Path) -> Vec<Fault> {
     let is_temporary = |path: &Path| {
         path.file_name()
             .is_some_and(|name| name.to_string_lossy().starts_with(".tmp"))
@@ -227,25 +231,25 @@ pub fn syscall_faults(calls: &[Call], dir: &Path) -> Vec<Fault> {
     places.into_iter().flat_map(with_errors).collect()
 }
 
-/// Shuffles the cases by the seed, interleaving samples and fault types. Frequently repeated calls tend to come late,
-/// since they would otherwise dominate a short run.
+/// Shuffles the cases by the seed, interleaving samples and fault types. Faults in frequently repeated system
+/// calls tend to come late, since they would otherwise dominate a short run.
 #[must_use]
-pub fn interleave(cases: Vec<Case>, seed: u64) -> Vec<Case> {
-    let lot = |case: &Case| {
+pub fn shuffle_and_interleave(cases: Vec<FaultCase>, seed: u64) -> Vec<FaultCase> {
+    let lot = |case: &FaultCase| {
         let weight = match &case.fault {
             Fault::Failing(place, _) => u64::from(place.number),
             _ => 1,
         };
         (case_rng(&case.to_string(), seed).next_u64() >> 32) * weight
     };
-    let mut drawn: Vec<(u64, Case)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
+    let mut drawn: Vec<(u64, FaultCase)> = cases.into_iter().map(|case| (lot(&case), case)).collect();
     drawn.sort_by_key(|(lot, _)| *lot);
     let mut turns: BTreeMap<(SampleKind, &str), usize> = BTreeMap::new();
     let mut ordered = Vec::new();
     for (_, case) in drawn {
-        let turn = turns.entry((case.shape, case.fault.kind())).or_default();
+        let turn = turns.entry((case.sample_kind, case.fault.kind())).or_default();
         *turn += 1;
-        let in_turn = case_rng(&format!("{}{}", case.shape, case.fault.kind()), seed).next_u64();
+        let in_turn = case_rng(&format!("{}{}", case.sample_kind, case.fault.kind()), seed).next_u64();
         ordered.push(((*turn, in_turn), case));
     }
     ordered.sort_by_key(|(position, _)| *position);
@@ -260,31 +264,34 @@ fn case_rng(name: &str, seed: u64) -> SeededRng {
 
 /// Returns true if `name` matches `pattern`, in which `*` matches any string.
 #[must_use]
-pub fn matches(pattern: &str, name: &str) -> bool {
+pub fn matches_glob(pattern: &str, name: &str) -> bool {
     let Some((first, later)) = pattern.split_once('*') else {
         return pattern == name;
     };
     name.strip_prefix(first).is_some_and(|rest| {
         (0..=rest.len())
             .filter_map(|from| rest.get(from..))
-            .any(|end| matches(later, end))
+            .any(|end| matches_glob(later, end))
     })
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::image::tests::image;
+    use crate::data_dir_image::tests::build_image;
 
-    fn single_node_cases(faults: Vec<Fault>) -> Vec<Case> {
-        let shape = SampleKind::Lone;
-        faults.into_iter().map(|fault| Case { shape, fault }).collect()
+    fn single_node_cases(faults: Vec<Fault>) -> Vec<FaultCase> {
+        let sample_kind = SampleKind::Lone;
+        faults
+            .into_iter()
+            .map(|fault| FaultCase { sample_kind, fault })
+            .collect()
     }
 
     #[test]
     fn corruption_changes_only_target_file() {
         let table = format!("rows {HISTORY_TEXT} {AUDIT_TEXT}");
-        let sample = image(&[
+        let sample = build_image(&[
             ("state/tables/1", table.as_bytes()),
             ("lock", b""),
             ("version", b"3"),
@@ -308,7 +315,7 @@ mod tests {
     }
 
     #[test]
-    fn call_numbering_matches_strace() {
+    fn syscall_numbering_matches_strace() {
         let trace = r#"
 1 1.0 openat(AT_FDCWD</n>, "/n/db/mark", O_RDONLY) = 3</n/db/mark> <0.1>
 1 1.0 openat(AT_FDCWD</n>, "/n/dbx", O_RDONLY) = 4</n/dbx> <0.1>
@@ -320,7 +327,7 @@ mod tests {
 1 1.0 fsync(6</n/db>) = 0 <0.1>
 1 1.0 close(3</n/db/mark>) = 0 <0.1>"#;
         let cases = single_node_cases(syscall_faults(&crate::strace::parse(trace), Path::new("/n/db")));
-        let names = cases.iter().map(Case::to_string);
+        let names = cases.iter().map(FaultCase::to_string);
         let places: Vec<String> = names
             .filter_map(|name| Some(name.strip_prefix("lone:EIO:")?.into()))
             .collect();
@@ -331,23 +338,23 @@ mod tests {
 
     #[test]
     fn short_run_covers_all_fault_kinds_and_depends_on_seed() {
-        let cases = single_node_cases(file_faults(&image(&[
+        let cases = single_node_cases(file_faults(&build_image(&[
             ("a/1", b"one"),
             ("a/2", b"two"),
             ("b/3", b"three"),
         ])));
-        let ordered = interleave(cases.clone(), 1);
+        let ordered = shuffle_and_interleave(cases.clone(), 1);
         let kinds: BTreeSet<&str> = ordered[..6].iter().map(|case| case.fault.kind()).collect();
         assert_eq!((kinds.len(), ordered.len()), (6, cases.len()));
-        assert_eq!(ordered, interleave(cases.clone(), 1));
-        assert_ne!(ordered, interleave(cases, 2));
+        assert_eq!(ordered, shuffle_and_interleave(cases.clone(), 1));
+        assert_ne!(ordered, shuffle_and_interleave(cases, 2));
     }
 
     #[test]
-    fn name_selects_one_case_and_wildcard_several() {
-        assert!(matches("lone:cut:tables/1", "lone:cut:tables/1"));
-        assert!(!matches("lone:cut:tables/1", "lone:cut:tables/12"));
-        assert!(matches("*:cut:*/12", "lone:cut:tables/12"));
-        assert!(!matches("*:empty:*", "lone:cut:tables/12"));
+    fn cases_are_selected_by_name_or_wildcard() {
+        assert!(matches_glob("lone:cut:tables/1", "lone:cut:tables/1"));
+        assert!(!matches_glob("lone:cut:tables/1", "lone:cut:tables/12"));
+        assert!(matches_glob("*:cut:*/12", "lone:cut:tables/12"));
+        assert!(!matches_glob("*:empty:*", "lone:cut:tables/12"));
     }
 }

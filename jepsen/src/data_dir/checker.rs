@@ -14,10 +14,10 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use super::case::{Case, Corruption, EACCES, Fault};
+use super::case::{FaultCase, Corruption, EACCES, Fault};
 use super::sample::ExpectedResponse;
 use crate::api::{Outcome, Reply};
-use crate::image::is_journal_tail;
+use crate::data_dir_image::is_quarantined_wal_tail;
 
 /// A message about corruption contains one of these keywords.
 const CORRUPTION_KEYWORDS: [&str; 8] = [
@@ -31,43 +31,43 @@ const CORRUPTION_KEYWORDS: [&str; 8] = [
     "may have lost",
 ];
 
-/// The observed behaviour in one case.
+/// How the node behaved in one fault injection case.
 #[derive(Debug, Clone, Default)]
-pub struct Observation {
-    /// The starts of the node.
+pub struct ObservedBehavior {
+    /// Each attempt to start the node, in order.
     pub starts: Vec<StartAttempt>,
     /// False if the node never made the system call that should have failed.
     pub fault_happened: bool,
     /// Names in the quarantine directory (`aside/`) at the end.
-    pub aside: Vec<String>,
-    /// Tables and journals that are neither in place nor in the quarantine directory at the end, or the stray file if
+    pub quarantined: Vec<String>,
+    /// SST and WAL files that are neither in place nor in the quarantine directory at the end, or the stray file if
     /// it is no longer in place.
     pub lost: Vec<PathBuf>,
     /// True if the fault corrupted a table that is still in place at the end.
     pub damaged_table_stays: bool,
     /// Output of other nodes that have exited.
-    pub others_ended: Vec<String>,
+    pub exited_peers: Vec<String>,
     /// Result of `rnacos recover inspect` on the corrupt directory.
-    pub inspection: Option<Inspection>,
+    pub inspection: Option<InspectCommandResult>,
 }
 
 /// One start of a node.
 #[derive(Debug, Clone)]
 pub struct StartAttempt {
-    /// What the node served at the end.
+    /// The data that the node served at the end of this start attempt.
     pub served: ServedData,
     /// Whether the process exited.
     pub end: ProcessOutcome,
     /// Output of the server.
-    pub said: String,
+    pub output: String,
 }
 
 /// The data that a node serves. The strings describe the first or last failed request.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum ServedData {
-    /// All configs, their history and the audit log. The node also accepts writes.
+    /// The node serves all configs, their history and the audit log, and accepts writes.
     Everything,
-    /// All configs. Other requests get an error.
+    /// The node serves all configs, but other requests fail.
     Configs(String),
     /// A config request got an error or no response.
     Nothing(String),
@@ -75,95 +75,95 @@ pub enum ServedData {
     Wrong(String),
 }
 
-/// The state of a process.
+/// Whether the server process kept running, exited or hung.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum ProcessOutcome {
     /// The process ran for the entire observation period.
-    Runs,
+    Running,
     /// The process exited on its own with this exit code, or was terminated by a signal.
-    Ended(Option<i32>),
+    Exited(Option<i32>),
     /// The process did not exit after SIGTERM.
     IgnoredSigterm,
 }
 
 /// A run of `rnacos recover inspect`.
 #[derive(Debug, Clone)]
-pub struct Inspection {
-    /// True if the command exited in time.
-    pub has_ended: bool,
+pub struct InspectCommandResult {
+    /// True if the command exited before the timeout.
+    pub has_exited: bool,
     /// Output of the command.
-    pub said: String,
-    /// True if a table in use is corrupt.
+    pub output: String,
+    /// Whether a live SST file is corrupt, so that `recover inspect` must report it.
     pub must_find: bool,
-    /// Tables and journals that the command deleted.
+    /// SST and WAL files that the command deleted.
     pub lost: Vec<PathBuf>,
 }
 
 impl fmt::Display for StartAttempt {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match (self.end, &self.served) {
-            (ProcessOutcome::Ended(Some(code)), _) => write!(f, "exited with code {code}")?,
-            (ProcessOutcome::Ended(None), _) => f.write_str("terminated by a signal")?,
+            (ProcessOutcome::Exited(Some(code)), _) => write!(f, "exited with code {code}")?,
+            (ProcessOutcome::Exited(None), _) => f.write_str("terminated by a signal")?,
             (_, ServedData::Everything) => f.write_str("serves all data")?,
-            (_, ServedData::Configs(why) | ServedData::Nothing(why) | ServedData::Wrong(why)) => {
-                f.write_str(why)?
+            (_, ServedData::Configs(reason) | ServedData::Nothing(reason) | ServedData::Wrong(reason)) => {
+                f.write_str(reason)?
             }
         }
-        write!(f, "; output:{}", log_excerpt(&self.said))
+        write!(f, "; output:{}", log_excerpt(&self.output))
     }
 }
 
 /// Returns a short summary of the node's behaviour, or the rule that it violated.
-pub fn check_case(case: &Case, seen: &Observation) -> Result<&'static str, String> {
+pub fn check_case(case: &FaultCase, seen: &ObservedBehavior) -> Result<&'static str, String> {
     for start in &seen.starts {
-        check_start(start)?;
+        check_start_attempt(start)?;
     }
-    if let Some(output) = seen.others_ended.first() {
+    if let Some(output) = seen.exited_peers.first() {
         return Err(format!("another node exited; output:{}", log_excerpt(output)));
     }
     let (Some(first), Some(last)) = (seen.starts.first(), seen.starts.last()) else {
         return Err("the node was not started".to_owned());
     };
     match &case.fault {
-        Fault::Damage(damage, path) if case.shape.is_single_node() => {
+        Fault::Damage(damage, path) if case.sample_kind.is_single_node() => {
             let outcome = check_single_node(*damage, path, seen, last)?;
             seen.inspection.as_ref().map_or(Ok(()), check_inspection)?;
             Ok(outcome)
         }
-        Fault::Damage(..) => check_member(seen, last),
+        Fault::Damage(..) => check_member_recovered(seen, last),
         Fault::Unreadable(_) => check_transient_fault(EACCES.1, |_| false, seen, first, last),
         Fault::Stray(path) => {
             let name = path.file_name().unwrap_or_default().to_string_lossy();
             let is_stray = |aside: &str| aside.ends_with(&*name);
-            if seen.lost.contains(path) && !seen.aside.iter().any(|aside| is_stray(aside)) {
+            if seen.lost.contains(path) && !seen.quarantined.iter().any(|aside| is_stray(aside)) {
                 return Err(format!("the stray file was deleted: {first}"));
             }
             check_transient_fault(&name, is_stray, seen, first, last)
         }
         Fault::Failing(place, (_, text)) => {
-            // A failed write can leave a partial batch, which the next start truncates from the journal.
-            let is_torn = |aside: &str| place.call.contains("write") && is_journal_tail(aside);
+            // A failed write can leave a partial batch, which the next start truncates from the WAL file.
+            let is_torn = |aside: &str| place.call.contains("write") && is_quarantined_wal_tail(aside);
             check_transient_fault(text, is_torn, seen, first, last)
         }
     }
 }
 
-fn check_start(start: &StartAttempt) -> Result<(), String> {
-    if let Some(at) = start.said.find("panicked at") {
-        let lines: Vec<&str> = start.said[at..].lines().take(2).collect();
+fn check_start_attempt(start: &StartAttempt) -> Result<(), String> {
+    if let Some(at) = start.output.find("panicked at") {
+        let lines: Vec<&str> = start.output[at..].lines().take(2).collect();
         return Err(format!("the node {}", lines.join(" ")));
     }
     match (start.end, &start.served) {
         (_, ServedData::Wrong(what)) => Err(format!(
             "incorrect response: {what}; output:{}",
-            log_excerpt(&start.said)
+            log_excerpt(&start.output)
         )),
-        (ProcessOutcome::Ended(None), _) => Err(format!("the node crashed: {start}")),
-        (ProcessOutcome::Ended(Some(0)), _) => {
+        (ProcessOutcome::Exited(None), _) => Err(format!("the node crashed: {start}")),
+        (ProcessOutcome::Exited(Some(0)), _) => {
             Err(format!("the node exited with code 0 instead of running: {start}"))
         }
         (ProcessOutcome::IgnoredSigterm, _) => Err(format!("the node hangs after SIGTERM: {start}")),
-        (ProcessOutcome::Runs, ServedData::Nothing(_)) => {
+        (ProcessOutcome::Running, ServedData::Nothing(_)) => {
             Err(format!("the node neither serves requests nor exits: {start}"))
         }
         _ => Ok(()),
@@ -173,34 +173,34 @@ fn check_start(start: &StartAttempt) -> Result<(), String> {
 fn check_transient_fault(
     cause: &str,
     may_be_aside: impl Fn(&str) -> bool,
-    seen: &Observation,
+    seen: &ObservedBehavior,
     first: &StartAttempt,
     next: &StartAttempt,
 ) -> Result<&'static str, String> {
-    if let Some(name) = seen.aside.iter().find(|name| !may_be_aside(name)) {
+    if let Some(name) = seen.quarantined.iter().find(|name| !may_be_aside(name)) {
         return Err(format!(
             "nothing is corrupt, but {name} was quarantined in aside/: {first}"
         ));
     }
-    if next.end != ProcessOutcome::Runs || next.served != ServedData::Everything {
+    if next.end != ProcessOutcome::Running || next.served != ServedData::Everything {
         return Err(format!(
             "the fault was removed, but the next start does not serve all data: {next}"
         ));
     }
     match first.end {
-        ProcessOutcome::Runs if seen.fault_happened => Ok("served despite the fault"),
-        ProcessOutcome::Runs => Ok("the system call was not made"),
-        _ if non_info_lines(&first.said).any(|line| line.contains(cause)) => {
-            Ok("reported the cause, served afterwards")
+        ProcessOutcome::Running if seen.fault_happened => Ok("the node served requests despite the fault"),
+        ProcessOutcome::Running => Ok("the node never made the system call selected to fail"),
+        _ if non_info_lines(&first.output).any(|line| line.contains(cause)) => {
+            Ok("the node reported the startup error, and served after a restart")
         }
-        _ => Err(format!("the failed start does not mention \"{cause}\": {first}")),
+        _ => Err(format!("the startup error does not mention \"{cause}\": {first}")),
     }
 }
 
-fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str, String> {
-    if last.end != ProcessOutcome::Runs || last.served != ServedData::Everything {
+fn check_member_recovered(seen: &ObservedBehavior, last: &StartAttempt) -> Result<&'static str, String> {
+    if last.end != ProcessOutcome::Running || last.served != ServedData::Everything {
         return Err(format!(
-            "the member has not recovered at start {}: {last}",
+            "the member has not recovered after {} starts: {last}",
             seen.starts.len()
         ));
     }
@@ -208,7 +208,7 @@ fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str,
         return Err(format!("the member still has the corrupt table: {last}"));
     }
     Ok(if seen.starts.len() > 1 {
-        "recovered after a restart"
+        "the node recovered after a restart"
     } else {
         "healed"
     })
@@ -217,14 +217,14 @@ fn check_member(seen: &Observation, last: &StartAttempt) -> Result<&'static str,
 fn check_single_node(
     damage: Corruption,
     path: &Path,
-    seen: &Observation,
+    seen: &ObservedBehavior,
     last: &StartAttempt,
 ) -> Result<&'static str, String> {
-    let refuses = last.end != ProcessOutcome::Runs;
+    let refuses = last.end != ProcessOutcome::Running;
     // A serving node may compact tables, but a database that it quarantines must be complete.
     let is_moved = |lost: &&PathBuf| {
         let database = lost.iter().next().unwrap_or_default().to_string_lossy();
-        seen.aside
+        seen.quarantined
             .iter()
             .any(|name| name.ends_with(&format!("-{database}")))
             && path.starts_with(&*database)
@@ -236,7 +236,7 @@ fn check_single_node(
         .collect();
     if !lost.is_empty() {
         return Err(format!(
-            "{lost:?} were deleted, without a copy in aside/: {}",
+            "files {lost:?} were deleted instead of quarantined in aside/: {}",
             seen.starts[0]
         ));
     }
@@ -246,29 +246,33 @@ fn check_single_node(
                 "all configs are intact, but the node does not serve them: {last}"
             ));
         }
-        if seen.starts.iter().any(|start| start.end == ProcessOutcome::Runs) {
+        if seen
+            .starts
+            .iter()
+            .any(|start| start.end == ProcessOutcome::Running)
+        {
             return Err(format!(
-                "the node served requests, but refuses to after a restart: {last}"
+                "the node no longer serves requests after a restart: {last}"
             ));
         }
-        if !reports_corruption(&last.said) {
+        if !reports_corruption(&last.output) {
             return Err(format!(
                 "the node refuses to serve, but does not report the cause: {last}"
             ));
         }
-        return Ok("refused to serve and deleted nothing");
+        return Ok("the node refused to serve, and deleted no files");
     }
-    let is_named = seen.starts.iter().any(|start| reports_corruption(&start.said));
+    let is_named = seen.starts.iter().any(|start| reports_corruption(&start.output));
     match (&last.served, seen.damaged_table_stays) {
         (ServedData::Everything, false) => Ok("served all data"),
         _ if !is_named => Err(format!("the node does not report the corruption: {last}")),
-        _ => Ok("served all configs and reported the corruption"),
+        _ => Ok("the node served all configs and reported the corruption"),
     }
 }
 
-fn check_inspection(inspection: &Inspection) -> Result<(), String> {
-    let output = &inspection.said;
-    let wrong = if !inspection.has_ended || output.contains("panicked at") {
+fn check_inspection(inspection: &InspectCommandResult) -> Result<(), String> {
+    let output = &inspection.output;
+    let wrong = if !inspection.has_exited || output.contains("panicked at") {
         "panics or hangs".to_owned()
     } else if !inspection.lost.is_empty() {
         format!("deleted {:?}", inspection.lost)
@@ -286,7 +290,7 @@ fn check_inspection(inspection: &Inspection) -> Result<(), String> {
 /// Compares a response with the expected one. Returns `None` if they match, and `failed` for an error.
 pub fn compare_response(
     question: &ExpectedResponse,
-    answer: Outcome<Reply>,
+    response: Outcome<Reply>,
     failed: fn(String) -> ServedData,
 ) -> Option<ServedData> {
     let target = &question.target;
@@ -298,7 +302,7 @@ pub fn compare_response(
             reply.body.len()
         )
     };
-    match answer {
+    match response {
         Outcome::Done(reply) if reply == question.reply => None,
         Outcome::Done(reply) if reply.status >= 500 => Some(failed(format!("{target}: {}", shown(&reply)))),
         Outcome::Done(reply) => {
@@ -307,7 +311,7 @@ pub fn compare_response(
                 "{target}: {found} instead of {wanted}"
             )))
         }
-        Outcome::Refused(why) | Outcome::Unknown(why) => Some(failed(format!("{target}: {why}"))),
+        Outcome::Refused(reason) | Outcome::Unknown(reason) => Some(failed(format!("{target}: {reason}"))),
     }
 }
 

@@ -6,13 +6,13 @@ use std::path::Path;
 
 use anyhow::Context as _;
 use clap::ValueEnum as _;
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::run::CONFIGS_PATH;
 use tokio::time::{Instant, sleep};
 
 use crate::api::{Client, GROUP, Outcome, Reply};
 use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
-use crate::image::{self, DataDirImage, is_journal, is_table};
+use crate::data_dir_image::{self, DataDirImage, is_wal_file, is_sst_file};
 use crate::node::{NodeSpec, POLL_INTERVAL};
 
 /// A substring of old config versions that occurs in no current content.
@@ -23,17 +23,18 @@ pub const AUDIT_TEXT: &str = "config.publish";
 
 const CONFIG_COUNT: usize = 5;
 
-/// Size of an old version. It exceeds a table block, and all old versions together are enough for the log to write a
-/// table.
+/// Size of an old config version. It exceeds an SST block, and all old versions together make the log flush
+/// an SST file.
 const OLD_VERSION_BYTES: usize = 20_000;
 
 /// Number of small writes, whose audit rows fill several blocks.
 const AUDITED_WRITES: usize = 200;
 
-/// Maximum number of megabytes to write until the log is compacted and has several journals.
+/// Maximum number of megabytes to write until the log is compacted and has several WAL files.
 const MEGABYTES_MAX: usize = 250;
 
-/// Offset of the synced log index in each of the two slots of the sync mark (`docs/internals/storage-format.md`).
+/// Offset of the synced log index in each of the two slots of the log checkpoint file
+/// (`docs/internals/storage-format.md`).
 const SYNCED_INDEX_OFFSETS: [usize; 2] = [84, 4_096 + 84];
 
 const SETTINGS: [(&str, &str); 2] = [
@@ -42,14 +43,14 @@ const SETTINGS: [(&str, &str); 2] = [
     ("RNACOS_CONFIG_HISTORY_MAX", "6"),
 ];
 
-/// The kinds of samples.
+/// The kinds of data directory into which faults are injected.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, clap::ValueEnum)]
 pub enum SampleKind {
     /// A single node that was stopped gracefully. Its log is complete, so it can rebuild the state.
     Lone,
     /// One of three nodes, stopped gracefully, with a complete log.
     Member,
-    /// A single node that was killed. Its log is compacted and has several journals. These cases take longer.
+    /// A single node that was killed. Its log is compacted and has several WAL files. These cases take longer.
     LoneCut,
     /// One of three nodes, killed, with a compacted log.
     MemberCut,
@@ -79,12 +80,12 @@ pub struct ExpectedResponse {
 }
 
 impl ExpectedResponse {
-    /// The request for a config with this content.
+    /// Returns the request for a config, and the expected response with this content.
     #[must_use]
-    pub fn config(key: &str, content: &str) -> Self {
+    pub fn for_config(key: &str, content: &str) -> Self {
         let (status, body) = (200, content.to_owned());
         Self {
-            target: config_target(key),
+            target: config_request_path(key),
             reply: Reply { status, body },
         }
     }
@@ -92,10 +93,10 @@ impl ExpectedResponse {
 
 /// The data directories of a stopped cluster. Faults are injected into its last node.
 #[derive(Debug)]
-pub struct Sample {
+pub struct SampleDataDirs {
     /// The other nodes and their data directories.
     pub others: Vec<(NodeSpec, DataDirImage)>,
-    /// The last node.
+    /// The node into which faults are injected.
     pub spec: NodeSpec,
     image: DataDirImage,
     /// Requests for all configs, including a deleted one.
@@ -104,33 +105,33 @@ pub struct Sample {
     pub records: Vec<ExpectedResponse>,
 }
 
-impl Sample {
+impl SampleDataDirs {
     /// Starts these nodes, writes data to them, and stops them.
     pub async fn write(mut specs: Vec<NodeSpec>, shape: SampleKind) -> anyhow::Result<Self> {
         for spec in &mut specs {
             spec.extra = SETTINGS.map(|(name, value)| (name.into(), value.into())).into();
         }
         let spec = specs.last().context("no node")?.clone();
-        let mut cluster = Cluster::form(specs).await?;
+        let mut cluster = Cluster::bootstrap(specs).await?;
         let mut client = Client::new(spec.address(), START_TIMEOUT);
         write_old_data(&mut client).await?;
-        wait_for_log_table(&spec.data).await?;
-        // Each shutdown flushes another state table.
+        wait_for_log_flush(&spec.data).await?;
+        // Each shutdown flushes another SST file of the state database.
         for round in ["second", "present"] {
             stop(&mut cluster).await?;
-            cluster.repair(START_TIMEOUT).await?;
+            cluster.restart_and_resume_all(START_TIMEOUT).await?;
             client = Client::new(spec.address(), START_TIMEOUT);
             for number in 0..CONFIG_COUNT {
-                publish(&mut client, &key(number), &format!("{round} text of {number}")).await?;
+                publish(&mut client, &data_id(number), &format!("{round} text of {number}")).await?;
             }
         }
         let is_cut = matches!(shape, SampleKind::LoneCut | SampleKind::MemberCut);
         if is_cut {
             write_until_compacted(&mut client, &spec.data).await?;
         }
-        publish(&mut client, &key(CONFIG_COUNT), "this text is removed").await?;
-        let removed = client.remove(&key(CONFIG_COUNT)).await;
-        anyhow::ensure!(removed.is_done(), "failed to delete a config: {removed:?}");
+        publish(&mut client, &data_id(CONFIG_COUNT), "content of a config that will be deleted").await?;
+        let removed = client.remove(&data_id(CONFIG_COUNT)).await;
+        anyhow::ensure!(removed.is_success(), "failed to delete a config: {removed:?}");
         cluster.wait_until_converged(HEAL_TIMEOUT).await?;
         let (configs, records) = (
             record_config_responses(&mut client).await?,
@@ -163,7 +164,7 @@ impl Sample {
     }
 }
 
-impl fmt::Display for Sample {
+impl fmt::Display for SampleDataDirs {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let count = |database: &str, is_kind: fn(&Path) -> bool| {
             let paths = self.image.files.keys();
@@ -173,21 +174,24 @@ impl fmt::Display for Sample {
         };
         write!(
             f,
-            "{} files; {} state tables, {} log tables and {} log journals",
+            "{} files; {} state SST files, {} log SST files and {} WAL files",
             self.image.files.len(),
-            count("state", is_table),
-            count("wal", is_table),
-            count("wal", is_journal)
+            count("state", is_sst_file),
+            count("wal", is_sst_file),
+            count("wal", is_wal_file)
         )
     }
 }
 
-fn key(number: usize) -> String {
+fn data_id(number: usize) -> String {
     format!("sample.{number}")
 }
 
-fn config_target(key: &str) -> String {
-    format!("{CONFIGS_PATH}?{}", encode(&[("dataId", key), ("group", GROUP)]))
+fn config_request_path(key: &str) -> String {
+    format!(
+        "{CONFIGS_PATH}?{}",
+        encode_form(&[("dataId", key), ("group", GROUP)])
+    )
 }
 
 /// Publishes a config. Retries if it is rejected, since a busy machine can cause an election.
@@ -209,7 +213,7 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
                 "{version} {HISTORY_TEXT} {number} {}",
                 "x".repeat(OLD_VERSION_BYTES)
             );
-            publish(client, &key(number), &text).await?;
+            publish(client, &data_id(number), &text).await?;
         }
     }
     let long_key = format!("sample.{}", "a".repeat(200));
@@ -219,15 +223,15 @@ async fn write_old_data(client: &mut Client) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits for the log to flush a table, which it does after ten seconds without writes.
-async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
+/// Waits for the log database to flush an SST file, which it does after ten seconds without writes.
+async fn wait_for_log_flush(dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     // Keyspace 0 is the list of keyspaces, which always has tables.
-    let has_entries = |path: &Path| is_table(path) && !path.starts_with("keyspaces/0");
-    while image::count_files(dir, "wal", has_entries)? == 0 {
+    let has_entries = |path: &Path| is_sst_file(path) && !path.starts_with("keyspaces/0");
+    while data_dir_image::count_files(dir, "wal", has_entries)? == 0 {
         anyhow::ensure!(
             Instant::now() < deadline,
-            "the log of an idle node was not flushed to a table"
+            "the log of an idle node was not flushed to an SST file"
         );
         sleep(POLL_INTERVAL * 10).await;
     }
@@ -239,7 +243,7 @@ async fn wait_for_log_table(dir: &Path) -> anyhow::Result<()> {
 async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Result<()> {
     let deadline = Instant::now() + HEAL_TIMEOUT;
     loop {
-        let last = client.metric("rnacos_raft_last_index").await;
+        let last = client.fetch_metric("rnacos_raft_last_index").await;
         let mark = std::fs::read(dir.join("mark"))?;
         let synced = |offset: usize| {
             let index = u64::from_le_bytes(*mark.get(offset..)?.first_chunk()?);
@@ -250,7 +254,7 @@ async fn wait_for_fsync_position(client: &mut Client, dir: &Path) -> anyhow::Res
         }
         anyhow::ensure!(
             Instant::now() < deadline,
-            "the mark has not reached entry {last:?}"
+            "the recorded fsync position has not reached entry {last:?}"
         );
         sleep(POLL_INTERVAL).await;
     }
@@ -262,10 +266,10 @@ async fn write_until_compacted(client: &mut Client, dir: &Path) -> anyhow::Resul
     for version in 0..MEGABYTES_MAX {
         publish(client, "large", &format!("{version}{filler}")).await?;
         is_cut = client
-            .metric("rnacos_raft_base_index")
+            .fetch_metric("rnacos_raft_base_index")
             .await
             .is_some_and(|base| base > 0.0);
-        if is_cut && image::count_files(dir, "wal", is_journal)? > 1 {
+        if is_cut && data_dir_image::count_files(dir, "wal", is_wal_file)? > 1 {
             break;
         }
     }
@@ -304,14 +308,14 @@ async fn record_response(
 async fn record_config_responses(client: &mut Client) -> anyhow::Result<Vec<ExpectedResponse>> {
     let mut questions = Vec::new();
     for number in 0..CONFIG_COUNT {
-        questions.push(ExpectedResponse::config(
-            &key(number),
+        questions.push(ExpectedResponse::for_config(
+            &data_id(number),
             &format!("present text of {number}"),
         ));
     }
-    questions.push(record_response(client, config_target(&key(CONFIG_COUNT)), 404, "").await?);
+    questions.push(record_response(client, config_request_path(&data_id(CONFIG_COUNT)), 404, "").await?);
     if let Outcome::Done(Some(content)) = client.get("large", true).await {
-        questions.push(ExpectedResponse::config("large", &content));
+        questions.push(ExpectedResponse::for_config("large", &content));
     }
     Ok(questions)
 }
@@ -319,10 +323,10 @@ async fn record_config_responses(client: &mut Client) -> anyhow::Result<Vec<Expe
 async fn record_history_and_audit_responses(client: &mut Client) -> anyhow::Result<Vec<ExpectedResponse>> {
     let audit = "/nacos/v3/console/rnacos/audit/export?target=sample.".to_owned();
     let mut questions = vec![record_response(client, audit, 200, AUDIT_TEXT).await?];
-    for key in (0..=CONFIG_COUNT).map(key) {
+    for key in (0..=CONFIG_COUNT).map(data_id) {
         let history = format!(
             "/nacos/v1/cs/history?{}",
-            encode(&[("dataId", &key), ("group", GROUP)])
+            encode_form(&[("dataId", &key), ("group", GROUP)])
         );
         let list = record_response(client, format!("{history}&search=accurate"), 200, &key).await?;
         let page: serde_json::Value = serde_json::from_str(&list.reply.body)?;

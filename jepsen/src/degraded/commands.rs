@@ -1,7 +1,7 @@
-//! Checks of CLI commands that compare before writing, and of commands that rescue data.
+//! Checks CLI commands that skip unchanged writes, and commands that save data (`config pull`, `backup`).
 //!
-//! Each comparing command resets an item to its value from before the condition. On a stale node this looks like a
-//! no-op. If the command reports success, the ledger expects that value on all nodes at the end.
+//! Each writing command resets an item to its value from before the fault. On a stale node this looks like a
+//! no-op. If the command reports success, all nodes must have that value at the end.
 
 use std::fs;
 use std::io::Write as _;
@@ -10,12 +10,12 @@ use anyhow::Context as _;
 use futures_util::future::{join_all, try_join_all};
 use loadtest::run::CONFIGS_PATH;
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{Item, to_write_outcome};
+use super::write_tracker::{TrackedItem, to_write_outcome};
+use super::runner::{NodeUnderTest, ConditionTest};
 use super::session::Session;
 use super::testbed::Testbed;
-use super::trial::{Target, Trial};
 use crate::api::GROUP;
 
 /// The namespace from which configs are promoted.
@@ -33,61 +33,66 @@ enum CommandKind {
     PutBack,
 }
 
-/// One command for one node.
+/// A CLI command to test against one node.
 #[derive(Clone, Copy, Debug)]
-struct Case {
-    verb: CommandKind,
+struct CliTestCase {
+    command: CommandKind,
     node: usize,
 }
 
-impl Case {
-    fn all_for_node(node: usize) -> impl Iterator<Item = Case> {
+impl CliTestCase {
+    fn all_for_node(node: usize) -> impl Iterator<Item = CliTestCase> {
         use CommandKind::{Import, Promote, Push, Put, PutBack, Remove, Rollback, TakeOut};
         [Put, Push, Promote, Rollback, Import, Remove, TakeOut, PutBack]
             .into_iter()
-            .map(move |verb| Case { verb, node })
+            .map(move |command| CliTestCase { command, node })
     }
 
     fn name(self) -> String {
-        format!("{:?}-{}-item", self.verb, self.node).to_lowercase()
+        format!("{:?}-{}-item", self.command, self.node).to_lowercase()
     }
 
     fn address(self) -> String {
-        format!("198.51.100.{}", 100 + self.node * 10 + self.verb as usize)
+        format!("198.51.100.{}", 100 + self.node * 10 + self.command as usize)
     }
 
-    /// Sets the item to its original value from before the condition, or to the changed value.
-    async fn set(self, trial: &Trial, admin: &Session, is_original: bool) -> anyhow::Result<()> {
-        let content = match self.verb {
-            CommandKind::TakeOut => return self.enable(trial, admin, !is_original).await,
-            CommandKind::PutBack => return self.enable(trial, admin, is_original).await,
+    /// Sets the config or instance to its original value from before the fault, or to its changed value.
+    async fn set_item(self, trial: &ConditionTest, admin: &Session, is_original: bool) -> anyhow::Result<()> {
+        let content = match self.command {
+            CommandKind::TakeOut => return self.set_instance_enabled(trial, admin, !is_original).await,
+            CommandKind::PutBack => return self.set_instance_enabled(trial, admin, is_original).await,
             _ if !is_original => Some(NEW_CONTENT),
             verb => (verb != CommandKind::Remove).then_some(OLD_CONTENT),
         };
         trial.ledger.write(admin, &self.name(), content).await
     }
 
-    async fn enable(self, trial: &Trial, admin: &Session, is_enabled: bool) -> anyhow::Result<()> {
+    async fn set_instance_enabled(
+        self,
+        trial: &ConditionTest,
+        admin: &Session,
+        is_enabled: bool,
+    ) -> anyhow::Result<()> {
         let address = self.address();
         let output = match is_enabled {
-            true => admin.run(&["machine", "online", &address]).await?,
-            false => admin.run(&["machine", "offline", &address, "--yes"]).await?,
+            true => admin.run_cli(&["machine", "online", &address]).await?,
+            false => admin.run_cli(&["machine", "offline", &address, "--yes"]).await?,
         };
         trial.ledger.record(
-            Item::Service(self.name()),
+            TrackedItem::Service(self.name()),
             is_enabled.then_some(&address),
             to_write_outcome(output.require_success()),
         )
     }
 
-    /// Sets the item, and writes the input of the command to the directory of its node.
-    async fn prepare(self, trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
-        let (name, input) = (self.name(), bed.spec(self.node).directory.join(self.name()));
-        if matches!(self.verb, CommandKind::TakeOut | CommandKind::PutBack) {
+    /// Initializes the config or instance, and writes the CLI command's input to the node's directory.
+    async fn prepare(self, trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+        let (name, input) = (self.name(), bed.node_spec(self.node).directory.join(self.name()));
+        if matches!(self.command, CommandKind::TakeOut | CommandKind::PutBack) {
             admin.register(&name, &self.address(), false).await?;
         }
-        self.set(trial, admin, true).await?;
-        match self.verb {
+        self.set_item(trial, admin, true).await?;
+        match self.command {
             CommandKind::Put => fs::write(input, OLD_CONTENT)?,
             CommandKind::Push => {
                 fs::create_dir_all(input.join(GROUP))?;
@@ -103,13 +108,13 @@ impl Case {
                 admin.request_ok("POST", CONFIGS_PATH, &config).await?;
             }
             CommandKind::Rollback => {
-                let history = admin.history(&name).await?;
+                let history = admin.config_history(&name).await?;
                 fs::write(
                     input,
                     history
                         .first()
                         .and_then(|row| row["id"].as_str())
-                        .context("the history contains no version")?,
+                        .context("the config history contains no version")?,
                 )?;
             }
             CommandKind::Import => {
@@ -126,81 +131,81 @@ impl Case {
         Ok(())
     }
 
-    async fn run(self, trial: &Trial, admin: &Session) -> anyhow::Result<()> {
+    async fn run(self, trial: &ConditionTest, admin: &Session) -> anyhow::Result<()> {
         let name = self.name();
-        let output = match self.verb {
-            CommandKind::TakeOut | CommandKind::PutBack => return self.set(trial, admin, true).await,
-            CommandKind::Put => admin.run(&["config", "put", "-g", GROUP, &name, &name]).await,
-            CommandKind::Push => admin.run(&["config", "push", &name, "--yes"]).await,
+        let output = match self.command {
+            CommandKind::TakeOut | CommandKind::PutBack => return self.set_item(trial, admin, true).await,
+            CommandKind::Put => admin.run_cli(&["config", "put", "-g", GROUP, &name, &name]).await,
+            CommandKind::Push => admin.run_cli(&["config", "push", &name, "--yes"]).await,
             CommandKind::Promote => {
                 admin
-                    .run(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])
+                    .run_cli(&["config", "promote", SOURCE_NAMESPACE, "public", &name, "--yes"])
                     .await
             }
             CommandKind::Rollback => {
                 let version = fs::read_to_string(admin.spec.directory.join(&name))?;
                 admin
-                    .run(&["config", "rollback", "-g", GROUP, &name, &version])
+                    .run_cli(&["config", "rollback", "-g", GROUP, &name, &version])
                     .await
             }
             CommandKind::Import => {
                 admin
-                    .run(&["import", "zip", &name, "--policy", "overwrite"])
+                    .run_cli(&["import", "zip", &name, "--policy", "overwrite"])
                     .await
             }
-            CommandKind::Remove => admin.run(&["config", "rm", "-g", GROUP, &name]).await,
+            CommandKind::Remove => admin.run_cli(&["config", "rm", "-g", GROUP, &name]).await,
         };
-        let content = (self.verb != CommandKind::Remove).then_some(OLD_CONTENT);
+        let content = (self.command != CommandKind::Remove).then_some(OLD_CONTENT);
         trial.ledger.record(
-            Item::Config(name),
+            TrackedItem::Config(name),
             content,
             to_write_outcome(output?.require_success()),
         )
     }
 }
 
-pub(super) async fn prepare(trial: &Trial, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
+pub(super) async fn prepare(trial: &ConditionTest, bed: &Testbed, admin: &Session) -> anyhow::Result<()> {
     admin
-        .run(&["namespace", "add", SOURCE_NAMESPACE])
+        .run_cli(&["namespace", "add", SOURCE_NAMESPACE])
         .await?
         .require_success()?;
     try_join_all(
         bed.nodes()
-            .flat_map(Case::all_for_node)
+            .flat_map(CliTestCase::all_for_node)
             .map(|case| case.prepare(trial, bed, admin)),
     )
     .await
     .map(drop)
 }
 
-pub(super) async fn write_missed_changes(trial: &Trial, bed: &Testbed, admin: &Session) {
-    let change = |case: Case| {
-        trial.attempt(
-            "change on the majority",
+pub(super) async fn write_during_fault(trial: &ConditionTest, bed: &Testbed, admin: &Session) {
+    let change = |case: CliTestCase| {
+        trial.try_operation(
+            "write through the healthy majority of nodes",
             trial.condition.accepts_writes_between_phases(),
-            move || case.set(trial, admin, false),
+            move || case.set_item(trial, admin, false),
         )
     };
-    join_all(bed.nodes().flat_map(Case::all_for_node).map(change)).await;
+    join_all(bed.nodes().flat_map(CliTestCase::all_for_node).map(change)).await;
 }
 
-pub(super) async fn check_commands(trial: &Trial, bed: &Testbed, target: &Target) {
-    let run = |case: Case| {
-        trial.attempt("command", target.is_writable, move || {
+pub(super) async fn check_commands(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
+    let run = |case: CliTestCase| {
+        trial.try_operation("command", target.is_writable, move || {
             case.run(trial, &target.admin)
         })
     };
     tokio::join!(
-        join_all(Case::all_for_node(target.node).map(run)),
-        check_rescue_commands(trial, bed, target)
+        join_all(CliTestCase::all_for_node(target.node).map(run)),
+        check_pull_and_backup(trial, bed, target)
     );
 }
 
 /// `config pull` and `backup` work without a leader. They warn if the data may be stale.
-async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
-    let (admin, is_required) = (&target.admin, target.state != State::Starting);
+async fn check_pull_and_backup(trial: &ConditionTest, bed: &Testbed, target: &NodeUnderTest) {
+    let (admin, is_required) = (&target.admin, target.state != ReplicaState::Starting);
     let judge = |content: String, output: String| {
-        let (content, values) = (Some(content), trial.ledger.values(&Item::config(CHANGED_CONFIG)));
+        let (content, values) = (Some(content), trial.ledger.possible_values(&TrackedItem::config(CHANGED_CONFIG)));
         let has_warned = output.contains("stale") || output.contains("newer data");
         anyhow::ensure!(
             values.is_current(&content) || (has_warned && values.is_current_or_stale(&content)),
@@ -211,11 +216,11 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
     };
     let pull = async || {
         let output = admin
-            .run(&["config", "pull", "pulled"])
+            .run_cli(&["config", "pull", "pulled"])
             .await?
             .require_success()?;
         let file = bed
-            .spec(target.node)
+            .node_spec(target.node)
             .directory
             .join("pulled")
             .join(GROUP)
@@ -223,20 +228,20 @@ async fn check_rescue_commands(trial: &Trial, bed: &Testbed, target: &Target) {
         Ok((fs::read_to_string(file)?, output))
     };
     let backup = async || {
-        let output = admin.run(&["backup", "manual"]).await?.require_success()?;
+        let output = admin.run_cli(&["backup", "manual"]).await?.require_success()?;
         let content = admin
-            .run(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
+            .run_cli(&["backup", "cat", "manual", "-g", GROUP, CHANGED_CONFIG])
             .await?
             .require_success()?;
         Ok((content.trim().to_owned(), output))
     };
     let (pulled, saved) = tokio::join!(
-        trial.attempt("config pull", is_required, pull),
-        trial.attempt("backup", is_required, backup)
+        trial.try_operation("config pull", is_required, pull),
+        trial.try_operation("backup", is_required, backup)
     );
     for (what, result) in [("config pull", pulled), ("backup", saved)] {
         if let Some((content, output)) = result {
-            trial.check(what, judge(content, output));
+            trial.record_check(what, judge(content, output));
         }
     }
 }

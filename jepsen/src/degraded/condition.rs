@@ -8,18 +8,18 @@ use tokio::time::sleep;
 
 use super::repair;
 use super::testbed::Testbed;
-use crate::image::copy_directory;
+use crate::data_dir_image::copy_directory;
 
 const YEAR_SECONDS: i64 = 365 * 86_400;
 
 /// A type of partial cluster failure.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
-pub enum Condition {
-    /// A follower is below its disk reserve.
+pub enum DegradedCondition {
+    /// A follower's free disk space is below the reserve.
     FollowerLow,
-    /// The leader is below its disk reserve.
+    /// The leader's free disk space is below the reserve.
     LeaderLow,
-    /// All nodes are below their disk reserve.
+    /// Free disk space is below the reserve on all nodes.
     AllLow,
     /// The disk of a follower completes no writes.
     FollowerStalled,
@@ -51,26 +51,26 @@ pub enum Condition {
 
 /// The value of `rnacos_replica_state`.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum State {
+pub(super) enum ReplicaState {
     Current,
     Lagging,
     Isolated,
     Starting,
 }
 
-impl State {
+impl ReplicaState {
     pub(super) fn label(self) -> String {
         format!("{self:?}").to_lowercase()
     }
 }
 
-impl fmt::Display for Condition {
+impl fmt::Display for DegradedCondition {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(self.to_possible_value().ok_or(fmt::Error)?.get_name())
     }
 }
 
-impl Condition {
+impl DegradedCondition {
     pub(super) fn node_count(self) -> usize {
         match self {
             Self::SingleAhead | Self::SingleBehind => 1,
@@ -109,36 +109,38 @@ impl Condition {
         }
     }
 
-    /// Whether the other nodes accept writes between [`Condition::begin`] and [`Condition::complete`].
+    /// Whether the other nodes accept writes between [`DegradedCondition::inject_first_phase`] and [`DegradedCondition::inject_second_phase`].
     pub(super) fn accepts_writes_between_phases(self) -> bool {
         !matches!(self, Self::AllLow | Self::NoMajority)
     }
 
-    /// Whether up-to-date nodes accept writes after [`Condition::complete`].
-    pub(super) fn is_writable(self) -> bool {
+    /// Whether up-to-date nodes accept writes after [`DegradedCondition::inject_second_phase`].
+    pub(super) fn allows_writes(self) -> bool {
         self.accepts_writes_between_phases() && self != Self::TwoDamaged
     }
 
     /// Whether `cluster status` must report a problem.
-    pub(super) fn needs_attention(self) -> bool {
+    pub(super) fn expects_status_warning(self) -> bool {
         self.node_count() > 1 && self != Self::OldCopy
     }
 
-    /// The state that a node must reach.
-    pub(super) fn expected_state(self, is_affected: bool) -> State {
+    /// The replica state that a node must report under this degraded condition.
+    pub(super) fn expected_state(self, is_affected: bool) -> ReplicaState {
         match self {
-            Self::NoMajority => State::Isolated,
-            Self::TwoDamaged => State::Starting,
-            _ if !is_affected => State::Current,
-            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => State::Lagging,
-            Self::CutOff => State::Isolated,
-            Self::RestartedCutOff => State::Starting,
-            _ => State::Current,
+            Self::NoMajority => ReplicaState::Isolated,
+            Self::TwoDamaged => ReplicaState::Starting,
+            _ if !is_affected => ReplicaState::Current,
+            Self::FollowerLow | Self::LeaderLow | Self::FollowerStalled | Self::OneWayLink => {
+                ReplicaState::Lagging
+            }
+            Self::CutOff => ReplicaState::Isolated,
+            Self::RestartedCutOff => ReplicaState::Starting,
+            _ => ReplicaState::Current,
         }
     }
 
-    /// Applies the first phase of the condition, before the writes that the affected node misses.
-    pub(super) async fn begin(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    /// Injects the first part of the fault, before the writes that the affected node will miss.
+    pub(super) async fn inject_first_phase(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::FollowerLow | Self::LeaderLow => bed.fill_volumes(&[affected]).await?,
@@ -168,8 +170,8 @@ impl Condition {
         Ok(())
     }
 
-    /// Applies the second phase of the condition, after the writes that the affected node misses.
-    pub(super) async fn complete(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    /// Injects the rest of the fault, after the writes that the affected node misses.
+    pub(super) async fn inject_second_phase(self, bed: &mut Testbed) -> anyhow::Result<()> {
         let affected = bed.affected;
         match self {
             Self::TwoDamaged => repair::corrupt_other_nodes(bed).await?,
@@ -181,11 +183,11 @@ impl Condition {
             }
             _ => {}
         }
-        bed.start_stopped()
+        bed.start_stopped_nodes()
     }
 
-    /// Removes the cause of the condition. Only the case of two corrupt members needs additional repair.
-    pub(super) async fn end(self, bed: &mut Testbed) -> anyhow::Result<()> {
+    /// Heals the injected fault. Only the case of two corrupt members needs additional repair.
+    pub(super) async fn heal(self, bed: &mut Testbed) -> anyhow::Result<()> {
         match self {
             Self::TwoDamaged => repair::follow_runbook(bed).await,
             _ => bed.heal(),

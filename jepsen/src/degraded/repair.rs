@@ -12,11 +12,11 @@ use super::testbed::Testbed;
 /// Prefix of a config's content, used to locate the config in a table file.
 const CONTENT_MARKER: &str = "DAMAGE-HERE";
 
-pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
-    let mut dice = SeededRng::new(1);
+pub(super) async fn publish_marker_config(admin: &Session) -> anyhow::Result<()> {
+    let mut rng = SeededRng::new(1);
     let mut random = |words| {
         (0..words)
-            .map(|_| format!("{:016x}", dice.next_u64()))
+            .map(|_| format!("{:016x}", rng.next_u64()))
             .collect::<String>()
     };
     let marker = ("marker".to_owned(), format!("{CONTENT_MARKER}{}", random(250)));
@@ -25,12 +25,12 @@ pub(super) async fn publish_marker(admin: &Session) -> anyhow::Result<()> {
         .collect();
     for (key, content) in others.into_iter().chain([marker]) {
         let written = admin.write(&key, Some(&content)).await;
-        anyhow::ensure!(written.is_done(), "{written:?}");
+        anyhow::ensure!(written.is_success(), "{written:?}");
     }
     Ok(())
 }
 
-/// Stops the two running nodes, and flips a bit in the state of each.
+/// Stops the two running nodes, and flips a bit in each node's state database.
 pub(super) async fn corrupt_other_nodes(bed: &mut Testbed) -> anyhow::Result<()> {
     let others: Vec<usize> = bed.nodes().filter(|node| *node != bed.affected).collect();
     for node in &others {
@@ -55,7 +55,7 @@ fn flip_bit(tables: &Path) -> anyhow::Result<()> {
             return Ok(fs::write(path, bytes)?);
         }
     }
-    anyhow::bail!("no table in {} has the marker", tables.display())
+    anyhow::bail!("no table file in {} contains the marker config", tables.display())
 }
 
 pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
@@ -63,25 +63,25 @@ pub(super) async fn follow_runbook(bed: &mut Testbed) -> anyhow::Result<()> {
     let status = bed.run_admin_command(intact, &["cluster", "status"]).await?.text;
     anyhow::ensure!(
         status.contains("runbooks/members-corrupt.md"),
-        "the status does not mention the runbook: {status}"
+        "`cluster status` does not mention the runbook: {status}"
     );
     let (_, log) = status
         .lines()
         .filter_map(parse_quarantined_log_line)
         .max()
-        .with_context(|| format!("the status does not mention a quarantined log: {status}"))?;
+        .with_context(|| format!("`cluster status` does not mention a quarantined log: {status}"))?;
     for node in bed.nodes() {
         bed.stop(node).await?;
     }
     bed.run_admin_command(intact, &["recover", "force-single", "--with-log", log, "--yes"])
         .await?
         .require_success()?;
-    let address = bed.spec(intact).advertised.clone();
+    let address = bed.node_spec(intact).advertised.clone();
     for node in bed.nodes().filter(|node| *node != intact) {
         fs::rename(bed.data_dir(node), bed.data_dir(node).with_extension("damaged"))?;
         bed.cluster.nodes[node].spec.join = Some(address.clone());
     }
-    bed.start_stopped()
+    bed.start_stopped_nodes()
 }
 
 /// Parses "the log PATH reaches entry INDEX of term TERM". Returns the term and the index, and the path.

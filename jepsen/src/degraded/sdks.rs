@@ -6,40 +6,40 @@ use std::net::SocketAddr;
 use futures_util::future::{join_all, try_join_all};
 use serde_json::{Value, json};
 
-use super::condition::State;
+use super::condition::ReplicaState;
 use super::http::{CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG, NEW_CONTENT, OLD_CONTENT};
-use super::ledger::{Item, to_write_outcome};
+use super::write_tracker::{TrackedItem, to_write_outcome};
+use super::runner::{AVAILABILITY_TIMEOUT, NodeUnderTest, ConditionTest};
 use super::session::{ADMIN, PASSWORD, Session, retry};
 use super::testbed::Testbed;
-use super::trial::{AVAILABILITY_TIMEOUT, Target, Trial};
-use super::{Plan, revocation};
+use super::{DegradedPlan, revocation};
 use crate::api::GROUP;
-use crate::sdk::{SDKS, Sdk};
+use crate::sdk::{SDKS, SdkProcess};
 
 /// The service in which each single-node client registers an instance.
 const SERVICE: &str = "application";
-/// The client that is configured with all nodes.
+/// Name of the SDK client that is configured with the addresses of all nodes.
 const ALL_NODES_CLIENT: &str = "roaming";
 /// The client of the revoked user. It connects only to the affected node.
 const REVOKED_USER_CLIENT: &str = "revoked";
 
 #[derive(Debug)]
 pub(super) struct Applications {
-    sdks: Vec<Sdk>,
+    sdks: Vec<SdkProcess>,
     nodes: usize,
 }
 
 impl Applications {
     pub(super) async fn start(
-        trial: &Trial,
+        trial: &ConditionTest,
         bed: &Testbed,
         admin: &Session,
-        plan: &Plan,
+        plan: &DegradedPlan,
     ) -> anyhow::Result<Applications> {
         let names = SDKS
             .into_iter()
             .filter(|name| plan.with.iter().any(|wanted| wanted == name));
-        let sdks = names.map(|name| Sdk::start(name, &plan.sdks, &bed.directory.join(name)));
+        let sdks = names.map(|name| SdkProcess::start(name, &plan.sdks, &bed.directory.join(name)));
         let applications = Applications {
             sdks: sdks.collect::<anyhow::Result<_>>()?,
             nodes: bed.nodes().len(),
@@ -47,7 +47,7 @@ impl Applications {
         let addresses = bed.cluster.addresses();
         let start = async |sdk| {
             listen(sdk, ALL_NODES_CLIENT, &addresses).await?;
-            Sdk::connect(
+            SdkProcess::connect(
                 sdk,
                 REVOKED_USER_CLIENT,
                 &addresses[bed.affected..=bed.affected],
@@ -73,8 +73,8 @@ impl Applications {
         Ok(applications)
     }
 
-    pub(super) async fn write_as_revoked_user(&self, trial: &Trial) {
-        let attempt = async |sdk: &Sdk| {
+    pub(super) async fn write_as_revoked_user(&self, trial: &ConditionTest) {
+        let attempt = async |sdk: &SdkProcess| {
             let key = format!("revoked-{}", sdk.name);
             revocation::check_forbidden_write(
                 trial,
@@ -87,7 +87,7 @@ impl Applications {
         join_all(self.sdks.iter().map(attempt)).await;
     }
 
-    pub(super) async fn check_sdk_operations(&self, trial: &Trial, target: &Target) {
+    pub(super) async fn check_sdk_operations(&self, trial: &ConditionTest, target: &NodeUnderTest) {
         join_all(
             self.sdks
                 .iter()
@@ -97,12 +97,12 @@ impl Applications {
     }
 
     /// Checks that a client configured with all nodes fails over from a lagging node, and is notified by the next one.
-    pub(super) async fn check_failover(&self, trial: &Trial, targets: &[Target]) {
-        if targets.iter().any(|target| target.state == State::Lagging) {
+    pub(super) async fn check_failover(&self, trial: &ConditionTest, targets: &[NodeUnderTest]) {
+        if targets.iter().any(|target| target.state == ReplicaState::Lagging) {
             for sdk in &self.sdks {
                 trial
-                    .attempt("moving away from a lagging node", true, async || {
-                        check_notified(trial, sdk, ALL_NODES_CLIENT)
+                    .try_operation("SDK failover from a lagging node", true, async || {
+                        check_last_notification(trial, sdk, ALL_NODES_CLIENT)
                     })
                     .await;
             }
@@ -110,18 +110,18 @@ impl Applications {
     }
 
     /// Checks that all clients have recovered.
-    pub(super) async fn verify(&self, trial: &Trial, admins: &[Session]) -> anyhow::Result<()> {
+    pub(super) async fn verify(&self, trial: &ConditionTest, admins: &[Session]) -> anyhow::Result<()> {
         for sdk in &self.sdks {
             for client in (0..self.nodes)
                 .map(config_client)
                 .chain([ALL_NODES_CLIENT.to_owned()])
             {
-                check_notified(trial, sdk, &client)?;
+                check_last_notification(trial, sdk, &client)?;
                 let key = format!("recovered-{}-{client}", sdk.name);
                 let outcome = to_write_outcome(write(sdk, &client, &key, Some(NEW_CONTENT)).await);
                 trial
                     .ledger
-                    .record(Item::Config(key), Some(NEW_CONTENT), outcome)?;
+                    .record(TrackedItem::Config(key), Some(NEW_CONTENT), outcome)?;
             }
         }
         for admin in admins {
@@ -154,7 +154,7 @@ impl Applications {
     }
 }
 
-async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
+async fn check_sdk_operations(trial: &ConditionTest, target: &NodeUnderTest, sdk: &SdkProcess) {
     let (node, client) = (target.node, &config_client(target.node));
     // A node with a wrong clock may reject the token of a client.
     let is_served = trial.condition.clock_offset_seconds() == 0;
@@ -168,29 +168,29 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
                 .filter(|content| !content.is_empty())
                 .map(str::to_owned))
         };
-        let values = trial.ledger.values(&Item::config(key));
-        let is_current = is_served && target.state == State::Current;
-        if let Some(found) = trial.attempt("read with an SDK", is_current, get).await {
+        let values = trial.ledger.possible_values(&TrackedItem::config(key));
+        let is_current = is_served && target.state == ReplicaState::Current;
+        if let Some(found) = trial.try_operation("config read through an SDK", is_current, get).await {
             // After an error, SDKs return the value from their local cache.
             let verdict =
                 match values.is_current(&found) || (!is_current && values.is_current_or_stale(&found)) {
                     true => Ok(()),
                     false => Err(anyhow::anyhow!("{} {client} got {found:?} for {key}", sdk.name)),
                 };
-            trial.check("read with an SDK", verdict);
+            trial.record_check("config read through an SDK", verdict);
         }
     };
     let change = async |verb: &str, content: Option<&str>| {
         let key = key(sdk, verb, node);
         let attempt = async || {
             trial.ledger.record(
-                Item::config(&key),
+                TrackedItem::config(&key),
                 content,
                 to_write_outcome(write(sdk, client, &key, content).await),
             )
         };
         trial
-            .attempt("write with an SDK", is_served && target.is_writable, attempt)
+            .try_operation("config write through an SDK", is_served && target.is_writable, attempt)
             .await;
     };
     let keep_instances = async || {
@@ -210,9 +210,9 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
         join_all([CHANGED_CONFIG, CREATED_CONFIG, MISSING_CONFIG].map(read)),
         change("publish", Some(NEW_CONTENT)),
         change("delete", None),
-        trial.attempt(
-            "instances of an SDK",
-            is_served && target.state != State::Starting,
+        trial.try_operation(
+            "instance registration through an SDK",
+            is_served && target.state != ReplicaState::Starting,
             keep_instances
         ),
     );
@@ -220,21 +220,21 @@ async fn check_sdk_operations(trial: &Trial, target: &Target, sdk: &Sdk) {
 
 /// Checks that the last notification of a listener has the current content. SDKs differ in whether they send an initial
 /// notification.
-fn check_notified(trial: &Trial, sdk: &Sdk, client: &str) -> anyhow::Result<()> {
+fn check_last_notification(trial: &ConditionTest, sdk: &SdkProcess, client: &str) -> anyhow::Result<()> {
     let last = sdk.events().into_iter().rfind(|event| event.listener == client);
     let content = last.map_or_else(|| Some(OLD_CONTENT.to_owned()), |event| event.content);
     anyhow::ensure!(
         trial
             .ledger
-            .values(&Item::config(CHANGED_CONFIG))
+            .possible_values(&TrackedItem::config(CHANGED_CONFIG))
             .is_current(&content),
-        "the listener of {} {client} has {content:?}",
+        "the listener of {} {client} last received {content:?}",
         sdk.name
     );
     Ok(())
 }
 
-async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
+async fn listen(sdk: &SdkProcess, client: &str, servers: &[SocketAddr]) -> anyhow::Result<()> {
     sdk.connect(client, servers, credentials(ADMIN)).await?;
     let get = json!({"op": "get", "dataId": CHANGED_CONFIG, "group": GROUP});
     retry(AVAILABILITY_TIMEOUT, || sdk.call(client, get.clone())).await?;
@@ -243,7 +243,7 @@ async fn listen(sdk: &Sdk, client: &str, servers: &[SocketAddr]) -> anyhow::Resu
 }
 
 /// Registers an instance through one node, and subscribes to the service on that node.
-async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> anyhow::Result<()> {
+async fn register_and_subscribe(sdk: &SdkProcess, node: usize, server: SocketAddr) -> anyhow::Result<()> {
     let (client, mut options) = (naming_client(node), credentials(ADMIN));
     options["domain"] = "naming".into();
     sdk.connect(&client, &[server], options).await?;
@@ -252,7 +252,7 @@ async fn register_and_subscribe(sdk: &Sdk, node: usize, server: SocketAddr) -> a
     sdk.call(&client, subscribe).await.map(drop)
 }
 
-async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
+async fn register(sdk: &SdkProcess, node: usize, service: &str) -> anyhow::Result<()> {
     let instance = json!({
         "ip": address(sdk, node), "port": 80, "weight": 1.0, "healthy": true, "enabled": true, "ephemeral": true,
         "cluster": "DEFAULT", "metadata": {},
@@ -262,7 +262,7 @@ async fn register(sdk: &Sdk, node: usize, service: &str) -> anyhow::Result<()> {
 }
 
 /// Publishes a config, or deletes it for `None`.
-async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
+async fn write(sdk: &SdkProcess, client: &str, key: &str, content: Option<&str>) -> anyhow::Result<()> {
     let command = match content {
         Some(content) => json!({"op": "publish", "dataId": key, "group": GROUP, "content": content}),
         None => json!({"op": "remove", "dataId": key, "group": GROUP}),
@@ -270,8 +270,8 @@ async fn write(sdk: &Sdk, client: &str, key: &str, content: Option<&str>) -> any
     expect_success(sdk.call(client, command).await?)
 }
 
-fn expect_success(answer: Value) -> anyhow::Result<()> {
-    anyhow::ensure!(answer == true, "the SDK returned {answer}");
+fn expect_success(response: Value) -> anyhow::Result<()> {
+    anyhow::ensure!(response == true, "the SDK returned {response}");
     Ok(())
 }
 
@@ -287,11 +287,11 @@ fn naming_client(node: usize) -> String {
     format!("naming-{}", node + 1)
 }
 
-fn key(sdk: &Sdk, verb: &str, node: usize) -> String {
+fn key(sdk: &SdkProcess, verb: &str, node: usize) -> String {
     format!("{verb}-{}-{node}", sdk.name)
 }
 
-fn address(sdk: &Sdk, node: usize) -> String {
+fn address(sdk: &SdkProcess, node: usize) -> String {
     let position = SDKS.iter().position(|name| *name == sdk.name).unwrap_or_default();
     format!("198.51.100.{}", 1 + position * 10 + node)
 }

@@ -4,7 +4,7 @@ use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use anyhow::Context as _;
-use loadtest::http::encode;
+use loadtest::http::encode_form;
 use loadtest::process::Program;
 use loadtest::run::CONFIGS_PATH;
 use serde_json::Value;
@@ -40,8 +40,10 @@ impl Session {
     pub(super) async fn login(spec: &NodeSpec, user: &str) -> anyhow::Result<Session> {
         let mut session = Session::anonymous(spec);
         let login = [("username", user), ("password", PASSWORD)];
-        let answer = session.json("POST", "/nacos/v1/auth/login", &login).await?;
-        session.token = answer["accessToken"]
+        let response = session
+            .request_json("POST", "/nacos/v1/auth/login", &login)
+            .await?;
+        session.token = response["accessToken"]
             .as_str()
             .context("the login response contains no token")?
             .to_owned();
@@ -64,11 +66,11 @@ impl Session {
     pub(super) async fn call(&self, method: &str, path: &str, parameters: &[(&str, &str)]) -> Outcome<Reply> {
         match method {
             "POST" => {
-                self.send(method, path, FORM_CONTENT_TYPE, &encode(parameters))
+                self.send(method, path, FORM_CONTENT_TYPE, &encode_form(parameters))
                     .await
             }
             _ => {
-                self.send(method, &format!("{path}?{}", encode(parameters)), "", "")
+                self.send(method, &format!("{path}?{}", encode_form(parameters)), "", "")
                     .await
             }
         }
@@ -87,7 +89,7 @@ impl Session {
         }
     }
 
-    pub(super) async fn json(
+    pub(super) async fn request_json(
         &self,
         method: &str,
         path: &str,
@@ -125,9 +127,9 @@ impl Session {
     }
 
     /// The history of a config.
-    pub(super) async fn history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
+    pub(super) async fn config_history(&self, key: &str) -> anyhow::Result<Vec<Value>> {
         let query = [("search", "accurate"), ("dataId", key), ("group", GROUP)];
-        let page = self.json("GET", "/nacos/v1/cs/history", &query).await?;
+        let page = self.request_json("GET", "/nacos/v1/cs/history", &query).await?;
         page["pageItems"]
             .as_array()
             .cloned()
@@ -150,7 +152,7 @@ impl Session {
     /// The addresses of the enabled instances of a service.
     pub(super) async fn instances(&self, service: &str) -> anyhow::Result<Vec<String>> {
         let list = self
-            .json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
+            .request_json("GET", "/nacos/v1/ns/instance/list", &[("serviceName", service)])
             .await?;
         let hosts = list["hosts"]
             .as_array()
@@ -162,12 +164,12 @@ impl Session {
     }
 
     /// Runs an `rnacos` command against this node.
-    pub(super) async fn run(&self, arguments: &[&str]) -> anyhow::Result<Output> {
+    pub(super) async fn run_cli(&self, arguments: &[&str]) -> anyhow::Result<CliOutput> {
         let environment = vec![
             ("RNACOS_URL".to_owned(), format!("http://{}", self.spec.address())),
             ("RNACOS_TOKEN".to_owned(), self.token.clone()),
         ];
-        execute(&self.spec, environment, arguments).await
+        run_rnacos_command(&self.spec, environment, arguments).await
     }
 }
 
@@ -176,13 +178,13 @@ pub(super) const FORM_CONTENT_TYPE: &str = "Content-Type: application/x-www-form
 
 /// The result of a command.
 #[derive(Debug)]
-pub(super) struct Output {
+pub(super) struct CliOutput {
     pub(super) code: Option<i32>,
     /// Standard output and standard error.
     pub(super) text: String,
 }
 
-impl Output {
+impl CliOutput {
     /// Returns the output if the exit code is 0.
     pub(super) fn require_success(self) -> anyhow::Result<String> {
         anyhow::ensure!(
@@ -196,11 +198,11 @@ impl Output {
 }
 
 /// Runs an `rnacos` command. Its output is kept in the directory of the node.
-pub(super) async fn execute(
+pub(super) async fn run_rnacos_command(
     spec: &NodeSpec,
     environment: Vec<(String, String)>,
     arguments: &[&str],
-) -> anyhow::Result<Output> {
+) -> anyhow::Result<CliOutput> {
     static COMMANDS: AtomicU64 = AtomicU64::new(0);
     let name = format!(
         "command-{}-{}.log",
@@ -217,14 +219,14 @@ pub(super) async fn execute(
     let (mut child, started) = (program.start()?, Instant::now());
     loop {
         if let Some(status) = child.exit_status()? {
-            return Ok(Output {
+            return Ok(CliOutput {
                 code: status.code(),
                 text: child.output(),
             });
         }
         anyhow::ensure!(
             started.elapsed() < COMMAND_TIMEOUT,
-            "`rnacos {}` did not exit in time",
+            "`rnacos {}` timed out",
             arguments.join(" ")
         );
         sleep(POLL_INTERVAL).await;

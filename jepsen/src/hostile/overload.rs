@@ -12,7 +12,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use loadtest::cpu_quota::CpuQuota;
-use loadtest::grpc::{Sdk, grpc_address, ignore_pushes};
+use loadtest::grpc::{SdkClient, grpc_address, ignore_pushes};
 use loadtest::process::{Program, ScratchDir};
 use loadtest::{ports, procfs};
 use serde_json::{Value, json};
@@ -27,40 +27,40 @@ use crate::cluster::{Cluster, HEAL_TIMEOUT, START_TIMEOUT};
 use crate::sdk::{self, SDKS};
 use crate::verdict::Report;
 
-/// Names of the cases.
+/// Names of the overload test cases.
 pub const CASES: [&str; 5] = ["reads", "writes", "leak", "storm", "proxy"];
 
 const CORES_PER_NODE: f64 = 0.4;
 const PASSWORD: &str = "correct-horse-9";
-/// Number of connections in a flood.
+/// Number of connections in a request flood.
 const FLOOD_CONNECTIONS: &str = "2000";
-/// Connection limit in the `run_connection_leak` case.
+/// Connection limit in the connection leak case.
 const CONNECTIONS_MAX: usize = 120;
 /// Number of providers behind the proxy, and the source address of the proxy.
 const PROVIDERS: u16 = 240;
 const PROXY_ADDRESS: &str = "127.0.66.200";
-/// Time after which a client of the storm counts as not served.
+/// Timeout for a client to be served during the reconnect storm.
 const STORM_TIMEOUT: Duration = Duration::from_secs(120);
 
-/// Parameters of a case.
+/// Parameters of an overload test case.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct OverloadPlan {
     /// One of [`CASES`].
     pub case: String,
     /// Directory of the built SDKs.
     pub sdks: PathBuf,
-    /// Duration of a flood.
-    pub flooded: Duration,
-    /// Number of clients in the storm.
+    /// Duration of a request flood.
+    pub flood_duration: Duration,
+    /// Number of clients in the reconnect storm.
     pub clients: u32,
     /// Maximum p99 latency of the SDK probes during a flood.
     pub p99_max: Duration,
 }
 
-/// State shared by the cases.
+/// Cluster, SDK clients and report of an overload test.
 struct OverloadContext<'a> {
-    plan: &'a Plan,
-    folder: &'a Path,
+    plan: &'a OverloadPlan,
+    dir: &'a Path,
     cluster: Cluster,
     /// HTTP address of the leader.
     leader: SocketAddr,
@@ -68,8 +68,8 @@ struct OverloadContext<'a> {
     report: Report,
 }
 
-/// Runs one case.
-pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Result<Report> {
+/// Runs one overload test case on a new three-node cluster.
+pub async fn run(server: &Path, scratch: &ScratchDir, plan: &OverloadPlan) -> anyhow::Result<Report> {
     let shares = [
         CpuQuota::new(CORES_PER_NODE)?,
         CpuQuota::new(CORES_PER_NODE)?,
@@ -85,7 +85,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
         let judge = SdkProbe::start(
             name,
             &plan.sdks,
-            &scene.folder.join(name),
+            &scene.dir.join(name),
             scene.leader,
             login.clone(),
         )
@@ -96,11 +96,11 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     }
     let quiet = join_all(judges.iter().map(|judge| judge.run_requests(|round| round < 100))).await;
     if let Some(error) = quiet.iter().flat_map(|seen| &seen.errors).next() {
-        scene
-            .report
-            .mark_inconclusive(format!("an SDK fails without load: {error}"));
+        scene.report.mark_inconclusive(format!(
+            "an SDK request failed before the overload began: {error}"
+        ));
     }
-    let (term, setups) = (scene.highest_term().await?, scene.connection_setups().await?);
+    let (term, setups) = (scene.highest_term().await?, scene.connection_setup_count().await?);
     let has_ended = AtomicBool::new(false);
     let judging = join_all(
         judges
@@ -120,7 +120,7 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
     scene.report.add_measurement("elections", elections);
     scene.require(elections == 0, || format!("{elections} elections"));
     if matches!(&*plan.case, "reads" | "writes") {
-        let reconnects = scene.connection_setups().await? - setups;
+        let reconnects = scene.connection_setup_count().await? - setups;
         scene.report.add_measurement("reconnects", reconnects);
         scene.require(reconnects == 0.0, || format!("{reconnects} reconnects"));
     }
@@ -136,14 +136,14 @@ pub async fn run(server: &Path, scratch: &ScratchDir, plan: &Plan) -> anyhow::Re
 impl<'a> OverloadContext<'a> {
     async fn start(
         server: &Path,
-        folder: &'a Path,
-        plan: &'a Plan,
+        dir: &'a Path,
+        plan: &'a OverloadPlan,
         shares: &[CpuQuota],
     ) -> anyhow::Result<OverloadContext<'a>> {
-        let made = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
-        let [certificate, key] = ["cert.pem", "key.pem"].map(|name| folder.join(name).display().to_string());
-        std::fs::write(&certificate, made.cert.pem())?;
-        std::fs::write(&key, made.signing_key.serialize_pem())?;
+        let created = rcgen::generate_simple_self_signed(["127.0.0.1".to_owned()])?;
+        let [certificate, key] = ["cert.pem", "key.pem"].map(|name| dir.join(name).display().to_string());
+        std::fs::write(&certificate, created.cert.pem())?;
+        std::fs::write(&key, created.signing_key.serialize_pem())?;
         let connections_max = CONNECTIONS_MAX.to_string();
         let settings = match &*plan.case {
             "leak" => vec![("RNACOS_GRPC_CONNECTIONS_MAX", &*connections_max)],
@@ -158,9 +158,9 @@ impl<'a> OverloadContext<'a> {
             // wrk cannot choose its source address, so it sends one in a header, as a proxy would.
             _ => vec![("RNACOS_TRUSTED_PROXIES", "127.0.0.1")],
         };
-        let mut specs = Cluster::specs(server, shares.len(), folder)?;
+        let mut specs = Cluster::node_specs(server, shares.len(), dir)?;
         for (spec, share) in specs.iter_mut().zip(shares) {
-            let within = share.wrap_program(program(folder, "env", &[]));
+            let within = share.wrap_program(program_from_path(dir, "env", &[]));
             spec.wrapper = [within.path.into()].into_iter().chain(within.arguments).collect();
             spec.extra = settings
                 .iter()
@@ -176,14 +176,14 @@ impl<'a> OverloadContext<'a> {
             let is_ready = async || matches!(client.call("GET", "/health").await, Outcome::Done(reply) if reply.status == 200);
             wait_until("a node is ready", START_TIMEOUT, is_ready).await?;
         }
-        loadtest::grpc::wait_until_open(&cluster.addresses()).await?;
+        loadtest::grpc::wait_for_grpc_ports(&cluster.addresses()).await?;
         Ok(OverloadContext {
             plan,
-            folder,
+            dir,
             // The bootstrap node is the leader. An election would be reported as a violation.
             leader: cluster.addresses()[0],
             cluster,
-            certificate: made.cert,
+            certificate: created.cert,
             report: Report::new(&format!("hostile {}", plan.case)),
         })
     }
@@ -200,16 +200,16 @@ impl<'a> OverloadContext<'a> {
     /// `wrk` reads or publishes one config as fast as it can.
     async fn run_flood(&mut self) -> anyhow::Result<()> {
         let published = Client::new(self.leader, SDK_TIMEOUT).publish("flood", "x").await;
-        anyhow::ensure!(published.is_done(), "{published:?}");
+        anyhow::ensure!(published.is_success(), "{published:?}");
         let method = if self.plan.case == "writes" { "POST" } else { "GET" };
         let script =
             format!("wrk.method = '{method}'\nwrk.body = ''\nwrk.headers['X-Forwarded-For'] = '10.66.0.1'\n");
-        std::fs::write(self.folder.join("flood.lua"), script)?;
+        std::fs::write(self.dir.join("flood.lua"), script)?;
         let url = format!(
             "http://{}/nacos/v1/cs/configs?dataId=flood&group={GROUP}&content=x",
             self.leader
         );
-        let seconds = self.plan.flooded.as_secs().to_string();
+        let seconds = self.plan.flood_duration.as_secs().to_string();
         let arguments = [
             "-t1",
             "-c",
@@ -222,8 +222,8 @@ impl<'a> OverloadContext<'a> {
             "flood.lua",
             &url,
         ];
-        let mut wrk = program(self.folder, "wrk", &arguments).start()?;
-        wait_until("wrk exits", self.plan.flooded + HEAL_TIMEOUT, async || {
+        let mut wrk = program_from_path(self.dir, "wrk", &arguments).start()?;
+        wait_until("wrk exits", self.plan.flood_duration + HEAL_TIMEOUT, async || {
             !matches!(wrk.exit_status(), Ok(None))
         })
         .await?;
@@ -245,10 +245,10 @@ impl<'a> OverloadContext<'a> {
     /// A Java program creates a new client for each call, until the node reaches its connection limit. Then other
     /// applications start.
     async fn run_connection_leak(&mut self) -> anyhow::Result<()> {
-        let leaking = sdk::Sdk::start(SDKS[0], &self.plan.sdks, &self.folder.join("leaking"))?;
-        let refused = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
+        let leaking = sdk::SdkProcess::start(SDKS[0], &self.plan.sdks, &self.dir.join("leaking"))?;
+        let rejected = "rnacos_grpc_connections_refused_total{reason=\"too_many\"}";
         let mut clients = 0;
-        while self.metric(self.leader, refused).await? == 0.0 {
+        while self.metric(self.leader, rejected).await? == 0.0 {
             anyhow::ensure!(
                 clients < 2 * CONNECTIONS_MAX,
                 "the node did not reach its connection limit"
@@ -266,8 +266,8 @@ impl<'a> OverloadContext<'a> {
         let open = |number: u32| {
             timeout(
                 SDK_TIMEOUT,
-                Sdk::open_from_address(
-                    light_clients::address(number * 64),
+                SdkClient::open_from_address(
+                    light_clients::client_source_address(number * 64),
                     grpc_address(self.leader),
                     ignore_pushes(),
                 ),
@@ -277,7 +277,7 @@ impl<'a> OverloadContext<'a> {
         let connected = new.iter().filter(|sdk| matches!(sdk, Ok(Ok(_)))).count();
         self.report.add_measurement("leaked clients", clients);
         self.report.add_measurement(
-            "new applications that connect",
+            "new applications that connected despite the connection leak",
             format!("{connected} of {}", new.len()),
         );
         self.require(connected == new.len(), || {
@@ -335,9 +335,9 @@ impl<'a> OverloadContext<'a> {
         let generated = procfs::usage(&own)?.since(own_before).cpu;
         self.report
             .add_measurement("client CPU time", format!("{generated:.1?}"));
-        self.require(returning.is_empty(), || "some clients were not served".to_owned());
+        self.require(returning.is_empty(), || "some clients were not served during the reconnect storm".to_owned());
         self.require(took <= needed.mul_f64(1.5), || {
-            "the reconnect storm took more than 1.5 times its CPU time".to_owned()
+            "the reconnect storm lasted more than 1.5 times as long as the nodes' CPU work required".to_owned()
         });
         Ok(())
     }
@@ -353,14 +353,14 @@ impl<'a> OverloadContext<'a> {
         for (number, http) in self.cluster.addresses().into_iter().enumerate() {
             text.push_str(&format!(" server node{number} {}\n", grpc_address(http)));
         }
-        std::fs::write(self.folder.join("haproxy.cfg"), text)?;
-        let haproxy = program(self.folder, "haproxy", &["-db", "-f", "haproxy.cfg"]);
+        std::fs::write(self.dir.join("haproxy.cfg"), text)?;
+        let haproxy = program_from_path(self.dir, "haproxy", &["-db", "-f", "haproxy.cfg"]);
         let (mut running, mut providers, mut subscribers) = (haproxy.start()?, JoinSet::new(), Vec::new());
         for number in 0..PROVIDERS {
             providers.spawn(light_clients::run_provider(number, front));
         }
         for name in SDKS {
-            let home = self.folder.join(format!("{name}-subscriber"));
+            let home = self.dir.join(format!("{name}-subscriber"));
             let judge =
                 SdkProbe::start(name, &self.plan.sdks, &home, front, json!({"domain": "naming"})).await?;
             let subscribe = json!({"op": "subscribe", "service": light_clients::SERVICE, "group": GROUP, "clusters": [], "listener": "l"});
@@ -382,7 +382,7 @@ impl<'a> OverloadContext<'a> {
                 format!("{time:.1?}, at least {least} of {all}"),
             );
             self.require(time <= Duration::from_secs(1), || {
-                format!("{name} had an incomplete list for {time:.1?}")
+                format!("subscriber {name} had an incomplete instance list for {time:.1?}")
             });
         }
         Ok(())
@@ -429,19 +429,19 @@ impl<'a> OverloadContext<'a> {
     }
 
     /// Returns the number of connections that SDKs have set up with the leader.
-    async fn connection_setups(&self) -> anyhow::Result<f64> {
+    async fn connection_setup_count(&self) -> anyhow::Result<f64> {
         self.metric(self.leader, "rnacos_grpc_setups_total{result=\"registered\"}")
             .await
     }
 
     async fn metric(&self, http: SocketAddr, name: &str) -> anyhow::Result<f64> {
-        let value = Client::new(http, HEAL_TIMEOUT).metric(name).await;
+        let value = Client::new(http, HEAL_TIMEOUT).fetch_metric(name).await;
         value.with_context(|| format!("{http} does not report {name}"))
     }
 }
 
-/// Runs a program from `PATH`, writing its output to `dir`.
-fn program(dir: &Path, name: &str, arguments: &[&str]) -> Program {
+/// Builds the launch settings for a program in `PATH`, with its output in `dir`.
+fn program_from_path(dir: &Path, name: &str, arguments: &[&str]) -> Program {
     Program {
         path: name.into(),
         arguments: arguments.iter().map(Into::into).collect(),

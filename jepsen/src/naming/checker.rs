@@ -22,9 +22,9 @@
 //!   client are kept for the grace period.
 //! - **Empty lists.** If a service had several instances when a node died, the node must not list the service as empty
 //!   after its restart, even if all nodes had died. SDKs would drop all providers. The node may return 503 instead.
-//! - **Stamps.** On one node the version stamp of a service never decreases, even across a restart, and increases with
-//!   every change. Lists and pushes with the same stamp have the same content. Stamps pushed over one connection never
-//!   decrease.
+//! - **Timestamps.** On one node the timestamp of a service never decreases, even across a restart, and
+//!   increases with every change. Lists and pushes with the same timestamp have the same content. Timestamps
+//!   pushed over one connection never decrease.
 //! - **Availability.** A running node responds to every registration, heartbeat, deregistration and list query within
 //!   the client's timeout, even during a partition. Exceptions: nodes that are stopping, starting or paused.
 
@@ -38,7 +38,7 @@ use super::record::{
 /// Fault-free time after which all nodes have received all changes.
 pub const QUIET_PERIOD: Micros = 5 * SECOND;
 
-/// Time for which nodes keep the records of a lost node.
+/// How long nodes keep the instances owned by a failed node.
 pub const LOST_NODE_GRACE_PERIOD: Micros = 45 * SECOND;
 
 /// How long an instance must remain listed if its connection broke because its node died. This is shorter than the
@@ -51,11 +51,11 @@ const LATE_REQUEST_WINDOW: Micros = 15 * SECOND;
 /// If a node dies within this time after an acknowledgement, the other nodes may not have received the change.
 const REPLICATION_WINDOW: Micros = 2 * SECOND;
 
-/// Additional time for an instance to expire, since nodes check timeouts only at intervals, and a busy machine is
-/// late.
+/// Additional time for an instance to expire, since nodes check timeouts only at intervals, and timers fire
+/// late on a busy machine.
 pub const EXPIRY_SLACK: Micros = 8 * SECOND;
 
-/// Minimum timeout of registrations that are checked for losses.
+/// Minimum heartbeat timeout of the instances that are checked for going missing.
 const CHECKED_TIMEOUT_MIN: Micros = 20 * SECOND;
 
 /// Time that clients need to re-register after all nodes were started. Until then the nodes must return the last known
@@ -73,28 +73,28 @@ const RESUME_SLACK: Micros = SECOND;
 /// differ by milliseconds, since each counts whole milliseconds from its own start.
 const CLOCK_SKEW_MAX: Micros = 50_000;
 
-/// Results of the check.
+/// Violations that the naming checker found, and how much it checked.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Findings {
     /// Violated guarantees.
     pub violations: Vec<String>,
-    /// Number of lists that were checked for a lost instance.
-    pub judged_present: usize,
-    /// Number of lists that were checked for an instance that had ended.
-    pub judged_absent: usize,
+    /// Number of instance lists that were checked for a missing live instance.
+    pub presence_checks: usize,
+    /// Number of lists that were checked for an instance that should no longer exist.
+    pub absence_checks: usize,
     /// Number of requests, by type, to nodes that were isolated from all others.
-    pub alone: BTreeMap<RequestKind, usize>,
+    pub isolated_requests: BTreeMap<RequestKind, usize>,
 }
 
-/// A registration that is checked for losses.
+/// A registration whose instance must appear in instance lists.
 struct CheckedRegistration<'r> {
-    life: &'r Registration,
+    registration: &'r Registration,
     acknowledged: Micros,
-    /// The instance must be listed until then; `MAX` if it never ended.
+    /// Time until which the instance must be listed; `MAX` if the registration never ended.
     until: Micros,
 }
 
-/// Applies all rules to the record. The lists at the end of a run are checked during the run instead.
+/// Checks the recorded history against all naming invariants. The final instance lists are checked separately.
 #[must_use]
 pub fn check(record: &RunRecord, nodes: usize) -> Findings {
     let problems = FaultPeriods::new(&record.faults, &record.seen);
@@ -105,10 +105,10 @@ pub fn check(record: &RunRecord, nodes: usize) -> Findings {
     }
     for ((node, service), lists) in &mut lists {
         lists.sort_unstable_by_key(|seen| seen.asked);
-        check_losses(record, &problems, *node, *service, lists, &mut findings);
+        check_missing_instances(record, &problems, *node, *service, lists, &mut findings);
         check_stale_instances(record, &problems, *node, *service, lists, &mut findings);
         check_empty_lists(record, &problems, *node, *service, lists, &mut findings);
-        check_stamps(*node, *service, lists, &mut findings);
+        check_timestamps(*node, *service, lists, &mut findings);
     }
     check_pushes(record, &problems, &mut findings);
     check_availability(record, &problems, nodes, &mut findings);
@@ -119,7 +119,7 @@ fn format_seconds(at: Micros) -> String {
     format!("{:.2} s", at as f64 / SECOND as f64)
 }
 
-fn check_losses(
+fn check_missing_instances(
     record: &RunRecord,
     problems: &FaultPeriods,
     node: usize,
@@ -130,9 +130,9 @@ fn check_losses(
     for judged in record
         .lives
         .values()
-        .filter_map(|life| checked_registration(record, problems, life))
+        .filter_map(|life| registration_to_check(record, problems, life))
     {
-        if judged.life.service != service {
+        if judged.registration.service != service {
             continue;
         }
         let mut known: Option<Micros> = None;
@@ -142,7 +142,7 @@ fn check_losses(
             if seen.answered >= judged.until {
                 break;
             }
-            let kept = is_kept_alive(judged.life, seen.answered);
+            let kept = is_kept_alive(judged.registration, seen.answered);
             if known.is_some_and(|since| problems.was_dead(node, since, seen.answered)) || !kept {
                 known = None;
             }
@@ -156,33 +156,34 @@ fn check_losses(
             let shows = seen
                 .hosts
                 .iter()
-                .any(|(instance, ..)| *instance == judged.life.instance);
+                .any(|(instance, ..)| *instance == judged.registration.instance);
             if known.is_some() {
-                findings.judged_present += 1;
+                findings.presence_checks += 1;
                 if !shows {
                     findings.violations.push(format!(
-                        "loss: node {} did not list instance {} of service {service} at {}, registered as {} over \
-                         {:?} at {} and never ended{}",
+                        "missing instance: node {} did not list instance {} of service {service} at {}, registered \
+                         as {} over {:?} at {} and never ended{}",
                         node + 1,
-                        judged.life.instance,
+                        judged.registration.instance,
                         format_seconds(seen.asked),
-                        judged.life.keeper,
-                        judged.life.way,
+                        judged.registration.keeper,
+                        judged.registration.way,
                         format_seconds(judged.acknowledged),
                         if judged.until == Micros::MAX { "" } else { " by then" }
                     ));
                     break;
                 }
             }
-            let is_his =
-                |shown: &ListedInstance| shown.0 == judged.life.instance && shown.1 == judged.life.keeper;
+            let is_his = |shown: &ListedInstance| {
+                shown.0 == judged.registration.instance && shown.1 == judged.registration.keeper
+            };
             // An earlier response from this node contained the registration, so later responses must contain it too.
             if known.is_none() && kept && seen.hosts.iter().any(is_his) && seen.asked >= judged.acknowledged {
                 known = Some(seen.asked);
             }
         }
         let Some(end) = judged
-            .life
+            .registration
             .end
             .filter(|end| end.how == EndReason::Forgotten && end.node == node)
         else {
@@ -190,12 +191,12 @@ fn check_losses(
         };
         // The node may have queried another node about the instance, so the rule applies only if all nodes knew it.
         let all_knew = taught <= end.asked && !problems.was_any_node_dead(taught, end.asked);
-        if all_knew && is_kept_alive(judged.life, end.asked) {
+        if all_knew && is_kept_alive(judged.registration, end.asked) {
             findings.violations.push(format!(
-                "loss: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, although all \
-                 nodes knew the instance",
+                "missing instance: node {} returned 20404 to a heartbeat of instance {} of service {service} at {}, \
+                 although all nodes knew the instance",
                 node + 1,
-                judged.life.instance,
+                judged.registration.instance,
                 format_seconds(end.asked)
             ));
         }
@@ -240,7 +241,7 @@ fn check_empty_lists(
             continue;
         }
         findings.violations.push(format!(
-            "empty: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
+            "empty list: node {} listed no instances of service {service} at {}, {:.2} s after its start, although \
              {there} were registered when it died at {}",
             node + 1,
             format_seconds(empty.asked),
@@ -250,22 +251,27 @@ fn check_empty_lists(
     }
 }
 
-/// Prepares a registration for the check for losses. Returns `None` if it is exempt.
-fn checked_registration<'r>(
+/// Determines how long a registered instance must stay listed. Returns `None` if it is exempt from that check.
+fn registration_to_check<'r>(
     record: &'r RunRecord,
     problems: &FaultPeriods,
-    life: &'r Registration,
+    registration: &'r Registration,
 ) -> Option<CheckedRegistration<'r>> {
-    let acknowledged = life.acknowledged?;
-    if life.expires < CHECKED_TIMEOUT_MIN {
+    let acknowledged = registration.acknowledged?;
+    if registration.expires < CHECKED_TIMEOUT_MIN {
         return None;
     }
-    let until = match life.end {
+    let until = match registration.end {
         None => Micros::MAX,
         Some(end) if end.how == EndReason::Broken => {
-            let with_its_node = problems.was_dead(life.node, end.asked.saturating_sub(SECOND), end.asked);
+            let with_its_node =
+                problems.was_dead(registration.node, end.asked.saturating_sub(SECOND), end.asked);
             if with_its_node {
-                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(record, life, end.asked))
+                (end.asked + DISCONNECTED_RETENTION).min(next_removal_attempt(
+                    record,
+                    registration,
+                    end.asked,
+                ))
             } else {
                 end.asked
             }
@@ -273,7 +279,7 @@ fn checked_registration<'r>(
         Some(end) => end.asked,
     };
     Some(CheckedRegistration {
-        life,
+        registration,
         acknowledged,
         until,
     })
@@ -305,7 +311,8 @@ fn is_kept_alive(life: &Registration, at: Micros) -> bool {
             return at.saturating_sub(last) <= timeout;
         }
         if kept.saturating_sub(last) > timeout {
-            // After such a gap the instance may have expired. A later heartbeat keeps it alive only from then on.
+            // After a long gap between heartbeats, the instance may have expired. A later heartbeat keeps it
+            // alive only from then on.
             last = *kept;
             continue;
         }
@@ -321,12 +328,12 @@ struct AbsencePeriod {
     /// When the client removed the instance.
     from: Micros,
     /// Time from which no node may list the instance; `MAX` if there is no such time.
-    nowhere: Micros,
+    removal_deadline: Micros,
     /// When the client requested the next registration; `MAX` if there was none.
     to: Micros,
     /// True if the instance was deregistered and all nodes can know this. A node that has stopped listing it must then
     /// not list it again, regardless of faults.
-    for_good: bool,
+    is_permanent: bool,
     /// True if a request for the instance may still be applied.
     in_doubt: bool,
 }
@@ -366,20 +373,21 @@ fn check_stale_instances(
                 settled = problems.next_fault_free_start(seen.asked, QUIET_PERIOD) + QUIET_PERIOD;
             }
             let (again, too_late) = (
-                (gone.for_good && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
-                seen.asked >= gone.nowhere,
+                (gone.is_permanent && forgotten.is_some() && !is_news) || (lacked_settled && !gone.in_doubt),
+                seen.asked >= gone.removal_deadline,
             );
             if again || too_late {
-                findings.judged_absent += 1;
+                findings.absence_checks += 1;
             }
             if shows && (again || too_late) {
-                let why = if again {
-                    "had already removed it earlier"
+                let reason = if again {
+                    "the node had already removed the instance"
                 } else {
-                    "should have known that by then"
+                    "the instance's removal deadline had passed"
                 };
                 findings.violations.push(format!(
-                    "ghost: node {} listed instance {} of service {service} at {}, which ended at {}, and {why}",
+                    "stale instance: node {} listed instance {} of service {service} at {}, which \
+                     ended at {}, and {reason}",
                     node + 1,
                     gone.instance,
                     format_seconds(seen.asked),
@@ -388,7 +396,8 @@ fn check_stale_instances(
                 break;
             }
             if !shows {
-                // Deaths of the node after this time are taken into account, so the latest time is sufficient.
+                // Keep only the latest time at which the node omitted the instance; later node crashes are
+                // handled separately.
                 forgotten = Some(seen.answered);
                 lacked_settled |= seen.asked >= settled;
             }
@@ -417,7 +426,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
             doubt.instance == life.instance && doubt.at + LATE_REQUEST_WINDOW >= end.asked && doubt.at <= to
         });
         // Another node may have handled a heartbeat just before. If the two nodes were disconnected, its record may
-        // have the higher stamp.
+        // have the higher timestamp.
         let hurried = life
             .answered
             .is_some_and(|answered| answered + CLOCK_SKEW_MAX > end.asked)
@@ -428,14 +437,14 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         let untold =
             end.acknowledged.is_some() && problems.was_dead(end.node, from, from + REPLICATION_WINDOW);
         let deregistered = end.how == EndReason::Deregistered && end.acknowledged.is_some();
-        let for_good = deregistered && !in_doubt && !untold;
+        let is_permanent = deregistered && !in_doubt && !untold;
         // A late request may register the instance again, which then has to expire.
         let from_when = if in_doubt {
             from + LATE_REQUEST_WINDOW
         } else {
             from
         };
-        let expires = match (for_good, life.way) {
+        let expires = match (is_permanent, life.way) {
             (true, _) => 0,
             (false, ClientProtocol::Http) => life.expires + EXPIRY_SLACK,
             (false, ClientProtocol::Grpc) => SECOND,
@@ -451,7 +460,7 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         let at_once = problems.next_fault_free_start(from_when, expires + QUIET_PERIOD) == from_when
             && !in_doubt
             && !kept_elsewhere;
-        let nowhere = if for_good || at_once {
+        let removal_deadline = if is_permanent || at_once {
             problems.next_fault_free_start(from_when + expires, QUIET_PERIOD) + QUIET_PERIOD
         } else {
             let at_worst = from_when + life.expires.max(expires) + LOST_NODE_GRACE_PERIOD + EXPIRY_SLACK;
@@ -460,19 +469,18 @@ fn absence_periods(record: &RunRecord, problems: &FaultPeriods, service: u32) ->
         all.push(AbsencePeriod {
             instance: life.instance,
             from,
-            nowhere,
+            removal_deadline,
             to,
-            for_good,
+            is_permanent,
             in_doubt,
         });
     }
     all
 }
 
-/// Checks the stamps of one service in the lists of one node.
-fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
-    // Each list is compared with the one that has the highest stamp among those that had arrived before it was
-    // requested.
+/// Checks the timestamps of one service in the instance lists of one node.
+fn check_timestamps(node: usize, service: u32, lists: &[&ObservedList], findings: &mut Findings) {
+    // Compare each instance list with the highest-timestamp list received before it was requested.
     let mut by_answer = lists.to_vec();
     by_answer.sort_unstable_by_key(|seen| seen.answered);
     let mut read = by_answer.iter().peekable();
@@ -487,7 +495,7 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
         let changed = seen.hosts != highest.hosts;
         if seen.stamp < highest.stamp || (changed && seen.stamp == highest.stamp) {
             findings.violations.push(format!(
-                "stamp: node {} returned service {service} with stamp {} at {}, after {} at {}{}",
+                "bad timestamp: node {} returned service {service} with timestamp {} at {}, after {} at {}{}",
                 node + 1,
                 seen.stamp,
                 format_seconds(seen.asked),
@@ -504,8 +512,8 @@ fn check_stamps(node: usize, service: u32, lists: &[&ObservedList], findings: &m
     }
 }
 
-/// Checks that the stamps pushed over one connection never decrease, and that equal stamps from one node have equal
-/// content.
+/// Checks that the timestamps pushed over one connection never decrease, and that equal timestamps from one
+/// node have equal content.
 fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Findings) {
     let mut last: BTreeMap<(u32, u32), i64> = BTreeMap::new();
     let mut contents: BTreeMap<(usize, u32, i64), &ObservedList> = BTreeMap::new();
@@ -515,7 +523,7 @@ fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Find
             let before = last.insert((connection, seen.service), seen.stamp);
             if before.is_some_and(|before| before > seen.stamp) {
                 findings.violations.push(format!(
-                    "stamp: node {} pushed service {} with stamp {} at {} after {}",
+                    "bad timestamp: node {} pushed service {} with timestamp {} at {} after {}",
                     seen.node + 1,
                     seen.service,
                     seen.stamp,
@@ -530,7 +538,8 @@ fn check_pushes(record: &RunRecord, problems: &FaultPeriods, findings: &mut Find
         let restarted = problems.was_dead(seen.node, first.asked, seen.answered);
         if first.hosts != seen.hosts && !restarted && reported.insert((seen.node, seen.service)) {
             findings.violations.push(format!(
-                "stamp: node {} returned service {} with stamp {} and two different lists, {:?} at {} and {:?} at {}",
+                "bad timestamp: node {} returned service {} with timestamp {} and two different lists, {:?} at {} \
+                 and {:?} at {}",
                 seen.node + 1,
                 seen.service,
                 seen.stamp,
@@ -554,7 +563,7 @@ fn check_availability(record: &RunRecord, problems: &FaultPeriods, nodes: usize,
             continue;
         }
         if problems.was_isolated(asked.node, nodes, asked.asked, asked.answered) && asked.wrong.is_none() {
-            *findings.alone.entry(asked.what).or_insert(0) += 1;
+            *findings.isolated_requests.entry(asked.what).or_insert(0) += 1;
         }
         if asked.wrong.is_some() {
             wrong.entry((asked.node, asked.what)).or_default().push(asked);

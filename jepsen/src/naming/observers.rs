@@ -5,8 +5,8 @@ use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use loadtest::grpc::{PushHandler, Sdk, grpc_address, parse_success};
-use loadtest::naming::{GROUP, InstanceList, instance_number, list_request};
+use loadtest::grpc::{PushHandler, SdkClient, grpc_address, parse_success};
+use loadtest::naming::{GROUP, InstanceList, instance_id_from_ip, list_request};
 use proto::nacos::naming::{
     NotifySubscriberRequest, ServiceInfo, SubscribeServiceRequest, SubscribeServiceResponse,
 };
@@ -14,7 +14,7 @@ use proto::nacos::{Message as _, Payload};
 use tokio::task::JoinHandle;
 use tokio::time::{sleep, timeout};
 
-use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedState, service_name};
+use super::clients::{REGISTRATION_ID_KEY, REQUEST_TIMEOUT, SERVICES, SharedClientState, service_name};
 use super::record::{ClientProtocol, ListSource, ListedInstance, Micros, ObservedList, RequestKind};
 use crate::api::{Client, Outcome, Reply};
 
@@ -27,7 +27,7 @@ const RECONNECT_DELAY: Duration = Duration::from_millis(200);
 /// Interval at which a subscriber checks its connection.
 const HEALTH_CHECK_INTERVAL: Duration = Duration::from_millis(500);
 
-/// The last list that each subscriber received, by node and service.
+/// The last instance list that each subscriber received, by node and service.
 pub type SubscriberLists = Arc<Mutex<BTreeMap<(usize, u32), Vec<ListedInstance>>>>;
 
 /// Counter that assigns a number to each subscriber connection.
@@ -35,7 +35,7 @@ static NEXT_CONNECTION_NUMBER: AtomicU32 = AtomicU32::new(1);
 
 /// Starts the observers, which run until they are aborted.
 #[must_use]
-pub fn start(world: &Arc<SharedState>, reported: &SubscriberLists) -> Vec<JoinHandle<()>> {
+pub fn start(world: &Arc<SharedClientState>, reported: &SubscriberLists) -> Vec<JoinHandle<()>> {
     let nodes = 0..world.addresses.len();
     let listing = nodes
         .clone()
@@ -56,7 +56,7 @@ pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
                 .metadata
                 .get(REGISTRATION_ID_KEY)
                 .and_then(|keeper| keeper.parse().ok());
-            Some((instance_number(&host.ip)?, keeper.unwrap_or(0), host.healthy))
+            Some((instance_id_from_ip(&host.ip)?, keeper.unwrap_or(0), host.healthy))
         })
         .collect();
     shown.sort_unstable();
@@ -64,8 +64,8 @@ pub fn listed_instances(listed: &InstanceList<'_>) -> Vec<ListedInstance> {
 }
 
 /// Requests one instance list. The error describes a response that is not a list.
-pub async fn list_once(
-    world: &SharedState,
+pub async fn query_instance_list(
+    world: &SharedClientState,
     client: &mut Client,
     node: usize,
     number: u32,
@@ -80,15 +80,15 @@ pub async fn list_once(
     let outcome = client.send(&request).await;
     if connections > 0 && connections == client.connection_count() && matches!(outcome, Outcome::Unknown(_)) {
         // The connection was idle, and may have been closed meanwhile.
-        return Err("a connection was closed".to_owned());
+        return Err("the idle connection to the node was closed".to_owned());
     }
     let reply = match outcome {
         Outcome::Done(Reply { status: 200, body }) => Ok(body),
         Outcome::Done(Reply { status, body }) => Err(format!("{status} {body}")),
-        Outcome::Refused(why) | Outcome::Unknown(why) => Err(why),
+        Outcome::Refused(reason) | Outcome::Unknown(reason) => Err(reason),
     };
     let found = reply.and_then(|body| {
-        let listed = InstanceList::read(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
+        let listed = InstanceList::parse(body.as_bytes()).map_err(|error| format!("{error}: {body}"))?;
         Ok((listed_instances(&listed), listed.last_ref_time))
     });
     world.record_request(
@@ -111,17 +111,17 @@ pub async fn list_once(
     Ok(hosts)
 }
 
-async fn poll_lists(world: Arc<SharedState>, node: usize) {
+async fn poll_lists(world: Arc<SharedClientState>, node: usize) {
     let mut client = Client::new(world.addresses[node], REQUEST_TIMEOUT);
     loop {
         for number in 0..SERVICES {
-            let _ = list_once(&world, &mut client, node, number).await;
+            let _ = query_instance_list(&world, &mut client, node, number).await;
             sleep(POLL_INTERVAL).await;
         }
     }
 }
 
-async fn subscribe_loop(world: Arc<SharedState>, node: usize, reported: SubscriberLists) {
+async fn subscribe_loop(world: Arc<SharedClientState>, node: usize, reported: SubscriberLists) {
     loop {
         let connection = NEXT_CONNECTION_NUMBER.fetch_add(1, Ordering::Relaxed);
         if let Ok(sdk) = subscribe(&world, node, connection, &reported).await {
@@ -134,11 +134,11 @@ async fn subscribe_loop(world: Arc<SharedState>, node: usize, reported: Subscrib
 }
 
 async fn subscribe(
-    world: &Arc<SharedState>,
+    world: &Arc<SharedClientState>,
     node: usize,
     connection: u32,
     reported: &SubscriberLists,
-) -> anyhow::Result<Sdk> {
+) -> anyhow::Result<SdkClient> {
     let (log, board) = (Arc::clone(world), Arc::clone(reported));
     let on_push: PushHandler = Arc::new(move |push: &Payload| {
         if push.type_name() != NotifySubscriberRequest::TYPE {
@@ -148,14 +148,14 @@ async fn subscribe(
             record_push(&log, node, connection, notify.service_info, &board);
         }
     });
-    // Lists from the previous connection no longer count.
+    // Discard the instance lists received over the previous connection.
     reported
         .lock()
         .unwrap_or_else(PoisonError::into_inner)
         .retain(|(of, _), _| *of != node);
     let mut sdk = timeout(
         REQUEST_TIMEOUT,
-        Sdk::open(grpc_address(world.addresses[node]), on_push),
+        SdkClient::open(grpc_address(world.addresses[node]), on_push),
     )
     .await??;
     for number in 0..SERVICES {
@@ -167,10 +167,10 @@ async fn subscribe(
             ..Default::default()
         };
         // A push can arrive before the response. In that case the push is newer.
-        let answer = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
-        let answer: SubscribeServiceResponse<'_> = parse_success(&answer)?;
+        let response = timeout(REQUEST_TIMEOUT, sdk.send_request(&request)).await??;
+        let response: SubscribeServiceResponse<'_> = parse_success(&response)?;
         let mut board = reported.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(info) = answer.service_info {
+        if let Some(info) = response.service_info {
             board
                 .entry((node, number))
                 .or_insert_with(|| listed_instances(&InstanceList::from_service_info(info)));
@@ -180,14 +180,14 @@ async fn subscribe(
 }
 
 fn record_push(
-    world: &SharedState,
+    world: &SharedClientState,
     node: usize,
     connection: u32,
     info: ServiceInfo<'_>,
     reported: &SubscriberLists,
 ) {
     let now: Micros = world.log.now();
-    let Some(number) = service_number(&info.name) else {
+    let Some(number) = parse_service_index(&info.name) else {
         return;
     };
     let listed = InstanceList::from_service_info(info);
@@ -207,8 +207,8 @@ fn record_push(
     });
 }
 
-/// Number of a service. Some servers prefix the name with the group.
-fn service_number(name: &str) -> Option<u32> {
+/// Parses the service index from a service name, which some servers prefix with the group.
+fn parse_service_index(name: &str) -> Option<u32> {
     let plain = name.rsplit("@@").next()?;
     (0..SERVICES).find(|number| service_name(*number) == plain)
 }

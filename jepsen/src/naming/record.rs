@@ -48,7 +48,7 @@ pub enum EndReason {
 pub struct RegistrationEnd {
     /// Why the registration ended.
     pub how: EndReason,
-    /// When the end was requested. It cannot have taken effect before.
+    /// When the client began to end the registration. The instance cannot have been removed earlier.
     pub asked: Micros,
     /// When a deregistration was acknowledged. For all other reasons it is the same as `asked`.
     pub acknowledged: Option<Micros>,
@@ -59,11 +59,11 @@ pub struct RegistrationEnd {
 /// A registration of an instance and the heartbeats that kept it alive.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 pub struct Registration {
-    /// Unique number of the registration. It is part of the metadata, so lists show which registration they contain.
+    /// Unique ID of the registration. It is part of the metadata, so lists show which registration they contain.
     pub keeper: u32,
-    /// Number of the instance.
+    /// ID of the instance.
     pub instance: u32,
-    /// Number of the service.
+    /// Index of the service.
     pub service: u32,
     /// Protocol of the registration.
     pub way: ClientProtocol,
@@ -75,7 +75,7 @@ pub struct Registration {
     pub acknowledged: Option<Micros>,
     /// When each acknowledged heartbeat was sent, in ascending order.
     pub kept: Vec<Micros>,
-    /// When the latest of these heartbeats was acknowledged.
+    /// When the latest heartbeat was acknowledged.
     pub answered: Option<Micros>,
     /// Heartbeat timeout after which the instance may be removed, in microseconds.
     pub expires: Micros,
@@ -83,7 +83,7 @@ pub struct Registration {
     pub end: Option<RegistrationEnd>,
 }
 
-/// How a list was received.
+/// How an instance list was received.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum ListSource {
@@ -93,8 +93,7 @@ pub enum ListSource {
     Push(u32),
 }
 
-/// An instance in a list: its number, the number of its registration (0 if the list does not contain it), and its
-/// health.
+/// A listed instance: its ID, its registration ID (0 if missing from the metadata), and its health.
 pub type ListedInstance = (u32, u32, bool);
 
 /// An instance list that was returned with status 200 or pushed.
@@ -102,15 +101,15 @@ pub type ListedInstance = (u32, u32, bool);
 pub struct ObservedList {
     /// Index of the node.
     pub node: usize,
-    /// Number of the service.
+    /// Index of the service.
     pub service: u32,
-    /// How the list was received.
+    /// How the instance list was received.
     pub via: ListSource,
-    /// When the list was requested; for a push, when it arrived.
+    /// When the instance list was requested; for a push, when it arrived.
     pub asked: Micros,
     /// When the response was read.
     pub answered: Micros,
-    /// Version stamp of the list.
+    /// The instance list's `lastRefTime` timestamp.
     pub stamp: i64,
     /// Instances in ascending order.
     pub hosts: Vec<ListedInstance>,
@@ -150,7 +149,7 @@ pub struct RecordedRequest {
 /// A request for an instance that may be applied later, or never.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize)]
 pub struct IndeterminateRequest {
-    /// Number of the instance.
+    /// ID of the instance.
     pub instance: u32,
     /// When the client stopped waiting for the response.
     pub at: Micros,
@@ -159,9 +158,9 @@ pub struct IndeterminateRequest {
 /// Everything that happened in a run.
 #[derive(Debug, Clone, Default, Serialize)]
 pub struct RunRecord {
-    /// Registrations by their number.
+    /// Registrations by ID.
     pub lives: BTreeMap<u32, Registration>,
-    /// Lists and pushes.
+    /// All observed instance lists, from queries and pushes.
     pub seen: Vec<ObservedList>,
     /// All recorded requests.
     pub asked: Vec<RecordedRequest>,
@@ -171,19 +170,19 @@ pub struct RunRecord {
     pub faults: Vec<FaultSpan>,
 }
 
-/// A record shared by many tasks.
+/// The history of a naming run, shared by all client tasks.
 #[derive(Debug)]
 pub struct SharedRunRecord {
-    begun: Instant,
+    started: Instant,
     record: Mutex<RunRecord>,
 }
 
 impl SharedRunRecord {
     /// Creates an empty record with the same start time as the fault history.
     #[must_use]
-    pub fn begin(begun: Instant) -> Self {
+    pub fn begin(started: Instant) -> Self {
         Self {
-            begun,
+            started,
             record: Mutex::default(),
         }
     }
@@ -191,14 +190,14 @@ impl SharedRunRecord {
     /// Returns the current time.
     #[must_use]
     pub fn now(&self) -> Micros {
-        u64::try_from(self.begun.elapsed().as_micros()).unwrap_or(u64::MAX)
+        u64::try_from(self.started.elapsed().as_micros()).unwrap_or(u64::MAX)
     }
 
     fn lock_record(&self) -> MutexGuard<'_, RunRecord> {
         self.record.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Records that a registration is about to be requested. Returns its number.
+    /// Records that a registration is about to be requested. Returns its ID.
     pub fn begin_registration(
         &self,
         instance: u32,
@@ -234,7 +233,7 @@ impl SharedRunRecord {
         }
     }
 
-    /// Records a list.
+    /// Records an observed instance list.
     pub fn record_list(&self, mut seen: ObservedList) {
         seen.hosts.sort_unstable();
         self.lock_record().seen.push(seen);
@@ -260,7 +259,7 @@ impl SharedRunRecord {
         record.seen.clear();
     }
 
-    /// The complete record, including the faults.
+    /// Takes the complete recorded history, including the injected faults.
     #[must_use]
     pub fn take(&self, faults: Vec<FaultSpan>) -> RunRecord {
         RunRecord {
@@ -275,7 +274,7 @@ impl SharedRunRecord {
     }
 }
 
-/// Maximum time for which a started process that has not yet served a list counts as starting.
+/// Maximum time for which a started process that has not yet served an instance list counts as starting.
 pub const STARTUP_MAX: Micros = 15 * SECOND;
 
 /// The periods during which faults were active.
@@ -284,11 +283,11 @@ pub struct FaultPeriods(Vec<FaultPeriod>);
 
 #[derive(Debug, Clone, Copy)]
 struct FaultPeriod {
-    what: Outage,
+    outage: Outage,
     from: Micros,
     /// When the fault ended: the process was started, or the link healed.
     to: Micros,
-    /// When a started process first served a list. For other faults it is the same as `to`.
+    /// When a started process first served an instance list. For other faults it is the same as `to`.
     ready: Micros,
 }
 
@@ -297,10 +296,10 @@ impl FaultPeriods {
     #[must_use]
     pub fn new(faults: &[FaultSpan], seen: &[ObservedList]) -> Self {
         let ready = |node: usize, to: Micros| {
-            let answers = seen
+            let responses = seen
                 .iter()
                 .filter(|seen| seen.node == node && seen.via == ListSource::List && seen.asked >= to);
-            answers
+            responses
                 .map(|seen| seen.answered)
                 .min()
                 .unwrap_or(Micros::MAX)
@@ -308,7 +307,7 @@ impl FaultPeriods {
         };
         let each = faults.iter().flat_map(|fault| {
             fault.broken.iter().map(|what| FaultPeriod {
-                what: *what,
+                outage: *what,
                 from: fault.from,
                 to: fault.to,
                 ready: match what {
@@ -325,13 +324,13 @@ impl FaultPeriods {
     pub fn was_dead(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0
             .iter()
-            .any(|one| one.what == Outage::Dead(node) && one.from <= to && one.to >= from)
+            .any(|one| one.outage == Outage::Dead(node) && one.from <= to && one.to >= from)
     }
 
     /// True if any node was dead at any time from `from` to `to`.
     #[must_use]
     pub fn was_any_node_dead(&self, from: Micros, to: Micros) -> bool {
-        let dead = |one: &&FaultPeriod| matches!(one.what, Outage::Dead(_));
+        let dead = |one: &&FaultPeriod| matches!(one.outage, Outage::Dead(_));
         self.0
             .iter()
             .filter(dead)
@@ -340,7 +339,7 @@ impl FaultPeriods {
 
     /// Returns the crash time and the restart time for each crash of the node.
     pub fn crash_and_restart_times(&self, node: usize) -> impl Iterator<Item = (Micros, Micros)> + '_ {
-        let of_it = self.0.iter().filter(move |one| one.what == Outage::Dead(node));
+        let of_it = self.0.iter().filter(move |one| one.outage == Outage::Dead(node));
         of_it.map(|one| (one.from, one.to))
     }
 
@@ -348,7 +347,7 @@ impl FaultPeriods {
     #[must_use]
     pub fn was_unavailable(&self, node: usize, from: Micros, to: Micros) -> bool {
         self.0.iter().any(|one| {
-            let it = one.what == Outage::Dead(node) || one.what == Outage::Paused(node);
+            let it = one.outage == Outage::Dead(node) || one.outage == Outage::Paused(node);
             it && one.from <= to && one.ready >= from
         })
     }
@@ -376,7 +375,7 @@ impl FaultPeriods {
         let all_the_time = |wanted: Outage| {
             self.0
                 .iter()
-                .any(|one| one.what == wanted && one.from <= from && one.to >= to)
+                .any(|one| one.outage == wanted && one.from <= from && one.to >= to)
         };
         (0..nodes)
             .filter(|other| *other != node)
@@ -389,14 +388,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn quiet_period_begins_after_last_fault_and_startup() {
+    fn fault_free_period_begins_after_last_fault_and_startup() {
         let fault = |broken: Vec<Outage>, from, to| FaultSpan {
             name: String::new(),
             broken,
             from: from * SECOND,
             to: to * SECOND,
         };
-        let answer = ObservedList {
+        let response = ObservedList {
             node: 1,
             service: 0,
             via: ListSource::List,
@@ -410,7 +409,7 @@ mod tests {
             fault(vec![Outage::Cut(0, 2), Outage::Cut(2, 0)], 3, 5),
             fault(vec![Outage::Dead(1)], 20, 21),
         ];
-        let problems = FaultPeriods::new(&faults, &[answer]);
+        let problems = FaultPeriods::new(&faults, &[response]);
         assert_eq!(problems.next_fault_free_start(0, SECOND), 0);
         assert_eq!(problems.next_fault_free_start(SECOND, 5 * SECOND), 5 * SECOND + 1);
         assert_eq!(

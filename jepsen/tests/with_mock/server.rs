@@ -27,13 +27,13 @@ const RESUME_WINDOW: Duration = Duration::from_secs(30);
 /// Interval at which a long poll checks for changes.
 const POLL_INTERVAL: Duration = Duration::from_millis(10);
 
-/// The register that stores the current leader.
+/// Key under which the mock stores the current leader's ID.
 const LEADER_REGISTER: &str = "leader";
 
 /// Prefix of a stored value. A value without it means that the register was deleted.
 const VALUE_PREFIX: char = '=';
 
-struct Mock {
+struct MockServer {
     id: u64,
     store: PathBuf,
     bug: String,
@@ -67,7 +67,7 @@ pub(crate) fn serve() {
     )
     .expect("pid");
     let now = std::time::Instant::now();
-    let mock = Arc::new(Mock {
+    let mock = Arc::new(MockServer {
         id,
         store,
         bug,
@@ -87,7 +87,7 @@ pub(crate) fn serve() {
     }
 }
 
-impl Mock {
+impl MockServer {
     fn heartbeat(&self) {
         loop {
             std::thread::sleep(Duration::from_millis(20));
@@ -116,13 +116,16 @@ impl Mock {
         let mut writer = stream;
         while let Some((method, target, body)) = read_request(&mut reader) {
             let (path, query) = target.split_once('?').unwrap_or((&target, ""));
-            let parameters = parse(&format!("{query}&{body}"));
-            let (status, answer) = match path.strip_suffix("/listener") {
+            let parameters = parse_form(&format!("{query}&{body}"));
+            let (status, response) = match path.strip_suffix("/listener") {
                 Some(_) => self.listen(&parameters),
                 None => self.handle_request(&method, path, &parameters),
             };
-            let head = format!("HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n", answer.len());
-            if writer.write_all(format!("{head}{answer}").as_bytes()).is_err() {
+            let head = format!(
+                "HTTP/1.1 {status} X\r\nContent-Length: {}\r\n\r\n",
+                response.len()
+            );
+            if writer.write_all(format!("{head}{response}").as_bytes()).is_err() {
                 return;
             }
         }
@@ -330,14 +333,14 @@ fn read_request(reader: &mut BufReader<TcpStream>) -> Option<(String, String, St
     Some((method, target, String::from_utf8(body).ok()?))
 }
 
-fn parse(form: &str) -> HashMap<String, String> {
+fn parse_form(form: &str) -> HashMap<String, String> {
     form.split('&')
         .filter_map(|pair| pair.split_once('='))
-        .map(|(name, value)| (decode(name), decode(value)))
+        .map(|(name, value)| (percent_decode(name), percent_decode(value)))
         .collect()
 }
 
-fn decode(text: &str) -> String {
+fn percent_decode(text: &str) -> String {
     let mut bytes = text.bytes();
     let mut out = Vec::new();
     while let Some(byte) = bytes.next() {

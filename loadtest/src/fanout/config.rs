@@ -12,35 +12,36 @@ use proto::nacos::config::{
 use tokio::time::timeout;
 
 use super::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::run::{GROUP, resolve};
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::run::{GROUP, resolve_addresses};
 
-/// Performs the measurement.
+/// Measures the time from a config publish until each listener is notified.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
-    let http = resolve(&plan.addresses)?;
-    wait_until_open(&http).await?;
-    let config = Config {
+    let http = resolve_addresses(&plan.addresses)?;
+    wait_for_grpc_ports(&http).await?;
+    let config = ConfigFanoutTarget {
         data_id: format!("load.fanout.{}", std::process::id()),
-        publisher: Sdk::open(grpc_address(http[0]), ignore_pushes()).await?,
+        publisher: SdkClient::open(grpc_address(http[0]), ignore_pushes()).await?,
     };
     measure(plan, &http, config).await
 }
 
 /// The config, and the client that publishes it.
-struct Config {
+struct ConfigFanoutTarget {
     data_id: String,
-    publisher: Sdk,
+    publisher: SdkClient,
 }
 
-impl FanoutTarget for Config {
+impl FanoutTarget for ConfigFanoutTarget {
     /// The pause keeps acknowledgements of the last change out of the next measurement.
     const PAUSE: Duration = Duration::from_millis(200);
+    const CLIENT: ClientOptions = ClientOptions::PLAIN;
 
     fn push_matcher(&self) -> PushMatcher {
         config_push_matcher(self.data_id.clone())
     }
 
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         let listen = ConfigBatchListenRequest {
             config_listen_contexts: vec![ListenContext {
                 data_id: self.data_id.as_str().into(),
@@ -49,10 +50,10 @@ impl FanoutTarget for Config {
             }],
             ..Default::default()
         };
-        let answer = timeout(NOTIFICATION_TIMEOUT, client.send_request(&listen))
+        let response = timeout(NOTIFICATION_TIMEOUT, client.send_request(&listen))
             .await
             .context("listen")??;
-        parse_success::<ConfigChangeBatchListenResponse<'_>>(&answer)?;
+        parse_success::<ConfigChangeBatchListenResponse<'_>>(&response)?;
         Ok(())
     }
 
@@ -63,10 +64,10 @@ impl FanoutTarget for Config {
             content: format!("publish {number} of {}", self.data_id).into(),
             ..Default::default()
         };
-        let answer = timeout(NOTIFICATION_TIMEOUT, self.publisher.send_request(&request))
+        let response = timeout(NOTIFICATION_TIMEOUT, self.publisher.send_request(&request))
             .await
             .context("publish")??;
-        parse_success::<ConfigPublishResponse<'_>>(&answer)?;
+        parse_success::<ConfigPublishResponse<'_>>(&response)?;
         Ok(())
     }
 }
@@ -94,7 +95,7 @@ mod tests {
                 data_id: data_id.into(),
                 ..Default::default()
             };
-            Payload::decode(proto::nacos::payload(&push)).expect("a payload")
+            Payload::decode(proto::nacos::encode_payload(&push)).expect("a payload")
         };
         let tells = config_push_matcher("ours".to_owned());
         assert!(tells(&notify("ours"), 1));

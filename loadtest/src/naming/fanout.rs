@@ -14,42 +14,44 @@ use proto::nacos::naming::{
 use proto::nacos::{Message as _, Payload};
 use tokio::time::timeout;
 
-use super::{GROUP, InstanceList, REGISTER, Registration, instance_number};
+use super::{GROUP, InstanceList, REGISTER, Registration, instance_id_from_ip};
 use crate::fanout::{FanoutPlan, FanoutResults, FanoutTarget, NOTIFICATION_TIMEOUT, PushMatcher, measure};
-use crate::grpc::{Sdk, grpc_address, ignore_pushes, parse_success, wait_until_open};
-use crate::run::resolve;
+use crate::grpc::{ClientOptions, SdkClient, grpc_address, ignore_pushes, parse_success, wait_for_grpc_ports};
+use crate::run::resolve_addresses;
 
 /// Number of instances in the service besides the one that changes.
 const OTHER_INSTANCES: u32 = 9;
 
-/// Metadata key for the number of a change.
+/// Instance metadata key that holds the sequence number of the latest change.
 pub const CHANGE_METADATA_KEY: &str = "change";
 
-/// Performs the measurement. `publishes` is the number of changes of the instance.
+/// Measures the time from an instance change until each subscriber is notified. `publishes` is the number of
+/// changes.
 pub async fn run(plan: &FanoutPlan) -> anyhow::Result<FanoutResults> {
-    let http = resolve(&plan.addresses)?;
-    wait_until_open(&http).await?;
+    let http = resolve_addresses(&plan.addresses)?;
+    wait_for_grpc_ports(&http).await?;
     // Each run uses a new name, so that leftovers from earlier runs do not matter.
     let name = format!("load.fanout.{}.{}", std::process::id(), plan.clients);
     let owners = open_instance_connections(&name, &http).await?;
-    measure(plan, &http, Service { name, owners }).await
+    measure(plan, &http, ServiceFanoutTarget { name, owners }).await
 }
 
 /// The service, and a connection for each of its instances. The first instance changes.
-struct Service {
+struct ServiceFanoutTarget {
     name: String,
-    owners: Vec<Sdk>,
+    owners: Vec<SdkClient>,
 }
 
-impl FanoutTarget for Service {
+impl FanoutTarget for ServiceFanoutTarget {
     /// The pause is longer than the push debounce time of any server, so each change is pushed separately.
     const PAUSE: Duration = Duration::from_millis(1500);
+    const CLIENT: ClientOptions = ClientOptions::NAMING;
 
     fn push_matcher(&self) -> PushMatcher {
         Arc::new(|push, round| pushed_change_number(push) == Some(round))
     }
 
-    async fn join(&self, client: &mut Sdk) -> anyhow::Result<()> {
+    async fn join(&self, client: &mut SdkClient) -> anyhow::Result<()> {
         subscribe(client, &self.name).await
     }
 
@@ -65,7 +67,7 @@ impl FanoutTarget for Service {
     }
 }
 
-/// Number of the change that a push contains.
+/// Reads the change sequence number from the instance metadata in a push.
 fn pushed_change_number(push: &Payload) -> Option<u32> {
     if push.type_name() != NotifySubscriberRequest::TYPE {
         return None;
@@ -75,12 +77,12 @@ fn pushed_change_number(push: &Payload) -> Option<u32> {
     let changed = listed
         .hosts
         .iter()
-        .find(|host| instance_number(&host.ip) == Some(0))?;
+        .find(|host| instance_id_from_ip(&host.ip) == Some(0))?;
     changed.metadata.get(CHANGE_METADATA_KEY)?.parse().ok()
 }
 
 /// Subscribes to a service over a connection.
-pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
+pub async fn subscribe(sdk: &mut SdkClient, service: &str) -> anyhow::Result<()> {
     let request = SubscribeServiceRequest {
         namespace: super::NAMESPACE.into(),
         service_name: service.into(),
@@ -88,16 +90,16 @@ pub async fn subscribe(sdk: &mut Sdk, service: &str) -> anyhow::Result<()> {
         subscribe: true,
         ..Default::default()
     };
-    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
+    let response = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("subscribe")??;
-    parse_success::<SubscribeServiceResponse<'_>>(&answer)?;
+    parse_success::<SubscribeServiceResponse<'_>>(&response)?;
     Ok(())
 }
 
 /// Registers an instance over a connection.
 pub async fn register(
-    sdk: &mut Sdk,
+    sdk: &mut SdkClient,
     service: &str,
     instance: u32,
     metadata: &[(&str, &str)],
@@ -107,21 +109,21 @@ pub async fn register(
         instance,
         metadata: "",
     };
-    let request = registration.message(REGISTER, metadata);
-    let answer = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
+    let request = registration.grpc_request(REGISTER, metadata);
+    let response = timeout(NOTIFICATION_TIMEOUT, sdk.send_request(&request))
         .await
         .context("register")??;
-    parse_success::<InstanceResponse<'_>>(&answer)?;
+    parse_success::<InstanceResponse<'_>>(&response)?;
     Ok(())
 }
 
 /// Opens a connection for each instance of the service.
-async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<Sdk>> {
+async fn open_instance_connections(service: &str, http: &[SocketAddr]) -> anyhow::Result<Vec<SdkClient>> {
     let mut owners = Vec::new();
     for instance in 0..=OTHER_INSTANCES {
         let mut sdk = timeout(
             NOTIFICATION_TIMEOUT,
-            Sdk::open(grpc_address(http[0]), ignore_pushes()),
+            SdkClient::open_with_options(ServiceFanoutTarget::CLIENT, grpc_address(http[0]), ignore_pushes()),
         )
         .await
         .context("connection timed out")??;
@@ -136,7 +138,7 @@ mod tests {
     use proto::nacos::naming::{Instance, ServiceInfo};
 
     use super::*;
-    use crate::naming::ip;
+    use crate::naming::instance_ip;
 
     #[test]
     fn push_matches_only_its_change() {
@@ -144,7 +146,7 @@ mod tests {
             let push = NotifySubscriberRequest {
                 service_info: ServiceInfo {
                     hosts: vec![Instance {
-                        ip: ip(instance).to_string().into(),
+                        ip: instance_ip(instance).to_string().into(),
                         metadata: [(CHANGE_METADATA_KEY.into(), change.to_string().into())].into(),
                         ..Default::default()
                     }],
@@ -152,7 +154,7 @@ mod tests {
                 },
                 ..Default::default()
             };
-            Payload::decode(proto::nacos::payload(&push)).expect("a payload")
+            Payload::decode(proto::nacos::encode_payload(&push)).expect("a payload")
         };
         assert_eq!(pushed_change_number(&push(0, 2)), Some(2));
         assert_eq!(pushed_change_number(&push(1, 2)), None, "another instance");

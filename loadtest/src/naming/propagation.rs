@@ -18,12 +18,12 @@ use tokio::sync::mpsc;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::fanout::{register, subscribe};
-use super::{InstanceList, Registration, instance_number, list_request};
-use crate::figures::{Latency, histogram, record};
-use crate::grpc::{PushHandler, Sdk, grpc_address, ignore_pushes, wait_until_open};
+use super::{InstanceList, Registration, instance_id_from_ip, list_request};
+use crate::grpc::{PushHandler, SdkClient, grpc_address, ignore_pushes, wait_for_grpc_ports};
 use crate::http::Connection;
-use crate::run::resolve;
-use crate::stored::join_all;
+use crate::results::{Latency, latency_histogram, record_latency};
+use crate::run::resolve_addresses;
+use crate::stored_configs::join_all;
 
 /// Time after which a registration counts as missing on a node.
 const PROPAGATION_TIMEOUT: Duration = Duration::from_secs(10);
@@ -38,7 +38,7 @@ const REGISTRATION_INTERVAL: Duration = Duration::from_millis(20);
 /// reported as missing.
 const PUSHES_MAX: usize = 1024;
 
-/// Parameters of the measurement.
+/// Parameters of the instance propagation measurement.
 #[derive(Debug, Clone)]
 pub struct PropagationPlan {
     /// Name of the server, for the report.
@@ -49,10 +49,10 @@ pub struct PropagationPlan {
     pub registrations: u32,
 }
 
-/// Results. Pairs have the values for HTTP and gRPC.
+/// Propagation delays of registrations. Each array has the HTTP value, then the gRPC value.
 #[derive(Debug, Clone, Serialize)]
 pub struct PropagationResults {
-    /// Name of the server.
+    /// Name of the server under test.
     pub name: String,
     /// Number of registrations.
     pub registrations: u32,
@@ -92,7 +92,7 @@ impl fmt::Display for PropagationResults {
         }
         let (listed, reported) = self.missing;
         if listed + reported > 0 {
-            write!(f, "\n  MISSING: not listed {listed}, not notified {reported}")?;
+            write!(f, "\n  MISSING registrations: {listed} not listed, {reported} not pushed to subscribers")?;
         }
         Ok(())
     }
@@ -103,14 +103,14 @@ struct Node {
     address: SocketAddr,
     /// Connection for registrations over HTTP and for lists.
     http: Connection,
-    owner: Sdk,
-    subscriber: Sdk,
-    told: mpsc::Receiver<(Instant, u32)>,
+    owner: SdkClient,
+    subscriber: SdkClient,
+    pushes: mpsc::Receiver<(Instant, u32)>,
 }
 
 impl Node {
     async fn open(address: SocketAddr) -> anyhow::Result<Self> {
-        let (sender, told) = mpsc::channel(PUSHES_MAX);
+        let (sender, pushes) = mpsc::channel(PUSHES_MAX);
         let on_push: PushHandler = Arc::new(move |push: &Payload| {
             let at = Instant::now();
             if push.type_name() != NotifySubscriberRequest::TYPE {
@@ -120,7 +120,7 @@ impl Node {
                 return;
             };
             for host in &notify.service_info.hosts {
-                if let Some(instance) = instance_number(&host.ip) {
+                if let Some(instance) = instance_id_from_ip(&host.ip) {
                     // If the queue is full, the result reports the registration as missing.
                     let _ = sender.try_send((at, instance));
                 }
@@ -129,9 +129,9 @@ impl Node {
         Ok(Self {
             address,
             http: Connection::open(address).await?,
-            owner: Sdk::open(grpc_address(address), ignore_pushes()).await?,
-            subscriber: Sdk::open(grpc_address(address), on_push).await?,
-            told,
+            owner: SdkClient::open(grpc_address(address), ignore_pushes()).await?,
+            subscriber: SdkClient::open(grpc_address(address), on_push).await?,
+            pushes,
         })
     }
 
@@ -141,10 +141,14 @@ impl Node {
         list_request(&mut request, &self.address.to_string(), service);
         let deadline = Instant::now() + PROPAGATION_TIMEOUT;
         while Instant::now() < deadline {
-            let answer = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
+            let response = timeout(PROPAGATION_TIMEOUT, self.http.exchange(&request))
                 .await
                 .context("list")??;
-            if answer.status == 200 && InstanceList::read(answer.body)?.instances().contains(&instance) {
+            if response.status == 200
+                && InstanceList::parse(response.body)?
+                    .instance_ids()
+                    .contains(&instance)
+            {
                 return Ok(Some(Instant::now()));
             }
             sleep(POLL_INTERVAL).await;
@@ -156,7 +160,7 @@ impl Node {
     async fn wait_for_push(&mut self, instance: u32) -> Option<Instant> {
         let found = async {
             loop {
-                match self.told.recv().await {
+                match self.pushes.recv().await {
                     Some((at, reported)) if reported == instance => return Some(at),
                     Some(_) => {}
                     None => return None,
@@ -167,14 +171,14 @@ impl Node {
     }
 }
 
-/// Performs the measurement.
+/// Measures the time until each registration is visible on the other nodes.
 pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
-    let addresses = resolve(&plan.addresses)?;
+    let addresses = resolve_addresses(&plan.addresses)?;
     anyhow::ensure!(
         addresses.len() > 1,
         "measuring propagation requires at least two nodes"
     );
-    wait_until_open(&addresses).await?;
+    wait_for_grpc_ports(&addresses).await?;
     let mut nodes = Vec::new();
     for address in &addresses {
         let node = timeout(PROPAGATION_TIMEOUT, Node::open(*address))
@@ -182,7 +186,7 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
             .context("connection timed out")??;
         nodes.push(node);
     }
-    let new = || [histogram(), histogram()];
+    let new = || [latency_histogram(), latency_histogram()];
     let (mut acknowledged, mut listed, mut reported) = (new(), new(), new());
     let mut missing = (0, 0);
     for instance in 0..plan.registrations {
@@ -195,9 +199,9 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
             subscribe(&mut node.subscriber, &service).await?;
         }
         let seen = measure_visibility(&mut nodes, writer, over_grpc == 1, &service, instance).await?;
-        record(&mut acknowledged[over_grpc], seen.acknowledged);
+        record_latency(&mut acknowledged[over_grpc], seen.acknowledged);
         missing.0 += record_delays(&mut listed[over_grpc], &seen.listed);
-        missing.1 += record_delays(&mut reported[over_grpc], &seen.told);
+        missing.1 += record_delays(&mut reported[over_grpc], &seen.notified);
         sleep(REGISTRATION_INTERVAL).await;
     }
     let figures = |histograms: [Histogram<u64>; 2]| histograms.map(|one| Latency::from_histogram(&one));
@@ -211,11 +215,11 @@ pub async fn run(plan: &PropagationPlan) -> anyhow::Result<PropagationResults> {
     })
 }
 
-/// Records the times, and returns how many are missing.
+/// Records the propagation delays, and returns how many nodes timed out.
 fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u64 {
     seen.iter()
         .flatten()
-        .for_each(|duration| record(histogram, *duration));
+        .for_each(|duration| record_latency(histogram, *duration));
     seen.iter().filter(|one| one.is_none()).count() as u64
 }
 
@@ -223,7 +227,7 @@ fn record_delays(histogram: &mut Histogram<u64>, seen: &[Option<Duration>]) -> u
 struct VisibilityTimes {
     acknowledged: Duration,
     listed: Vec<Option<Duration>>,
-    told: Vec<Option<Duration>>,
+    notified: Vec<Option<Duration>>,
 }
 
 async fn measure_visibility(
@@ -247,28 +251,28 @@ async fn measure_visibility(
         if over_grpc {
             register(&mut writer.owner, service, instance, &[]).await?;
         } else {
-            let answer = timeout(PROPAGATION_TIMEOUT, writer.http.exchange(&request))
+            let response = timeout(PROPAGATION_TIMEOUT, writer.http.exchange(&request))
                 .await
                 .context("register")??;
             anyhow::ensure!(
-                answer.status == 200,
+                response.status == 200,
                 "register: {} {}",
-                answer.status,
-                answer.text()
+                response.status,
+                response.text()
             );
         }
         anyhow::Ok(sent.elapsed())
     };
     let others = join_all(before.iter_mut().chain(after).map(|node| async move {
         let listed = node.wait_until_listed(service, instance).await?;
-        let told = node.wait_for_push(instance).await;
-        Ok((listed.map(|at| at - sent), told.map(|at| at - sent)))
+        let notified = node.wait_for_push(instance).await;
+        Ok((listed.map(|at| at - sent), notified.map(|at| at - sent)))
     }));
     let (acknowledged, others) = tokio::join!(acknowledged, others);
-    let (listed, told) = others?.into_iter().unzip();
+    let (listed, notified) = others?.into_iter().unzip();
     Ok(VisibilityTimes {
         acknowledged: acknowledged?,
         listed,
-        told,
+        notified,
     })
 }

@@ -17,7 +17,8 @@ use super::Text;
 /// gigabytes of structs.
 pub const LIST_ITEMS_MAX: usize = 100_000;
 
-/// Maximum number of entries in a map (metadata, labels, headers in a body), for the same reason.
+/// Maximum number of entries in a map (metadata, labels, headers in a body), which bounds the memory used for
+/// parsing.
 pub const MAP_ENTRIES_MAX: usize = 10_000;
 
 /// A value that can be read from JSON.
@@ -71,9 +72,9 @@ impl<'de> de::Deserialize<'de> for FieldName<'de> {
 }
 
 /// Reads a string, and also accepts numbers and booleans.
-struct TextReader<'x, 'a>(&'x mut Text<'a>);
+struct LenientStringVisitor<'x, 'a>(&'x mut Text<'a>);
 
-impl<'de: 'a, 'a> Visitor<'de> for TextReader<'_, 'a> {
+impl<'de: 'a, 'a> Visitor<'de> for LenientStringVisitor<'_, 'a> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -110,14 +111,14 @@ impl<'de: 'a, 'a> Visitor<'de> for TextReader<'_, 'a> {
 
 impl<'de: 'a, 'a> Field<'de> for Text<'a> {
     fn read<D: Deserializer<'de>>(&mut self, json: D) -> Result<(), D::Error> {
-        json.deserialize_any(TextReader(self))
+        json.deserialize_any(LenientStringVisitor(self))
     }
 }
 
 impl WritableField for Text<'_> {
     fn json_size(&self) -> usize {
-        // Escapes double the size of quotes and line breaks. An eighth is more than ordinary text needs for them; 2
-        // is for the quotes around the text.
+        // Adds 2 bytes for the enclosing quotes, and one eighth of the length for escapes, which is enough
+        // for typical text.
         2 + self.len() + self.len() / 8
     }
 }
@@ -185,9 +186,9 @@ impl WritableField for Json<'_> {
 }
 
 /// Reads an integer, and also accepts strings and numbers with a decimal point.
-struct IntReader<'x, T>(&'x mut T);
+struct LenientIntVisitor<'x, T>(&'x mut T);
 
-impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
+impl<T: TryFrom<i64>> Visitor<'_> for LenientIntVisitor<'_, T> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -210,7 +211,7 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
         }
         #[expect(
             clippy::cast_possible_truncation,
-            reason = "checked above; Java cuts the fraction, too"
+            reason = "the range is checked above; Java also truncates the fraction"
         )]
         self.visit_i64(value as i64)
     }
@@ -229,20 +230,20 @@ impl<T: TryFrom<i64>> Visitor<'_> for IntReader<'_, T> {
 }
 
 /// Reads a number, and also accepts strings. The result is never infinite or NaN, since JSON cannot represent these.
-struct FloatReader<'x>(&'x mut f64);
+struct LenientFloatVisitor<'x>(&'x mut f64);
 
-impl Visitor<'_> for FloatReader<'_> {
+impl Visitor<'_> for LenientFloatVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str("a number")
     }
-    #[expect(clippy::cast_precision_loss, reason = "weights and rates are small")]
+    #[expect(clippy::cast_precision_loss, reason = "weights and rates fit in f64 exactly")]
     fn visit_i64<E>(self, value: i64) -> Result<(), E> {
         *self.0 = value as f64;
         Ok(())
     }
-    #[expect(clippy::cast_precision_loss, reason = "weights and rates are small")]
+    #[expect(clippy::cast_precision_loss, reason = "weights and rates fit in f64 exactly")]
     fn visit_u64<E>(self, value: u64) -> Result<(), E> {
         *self.0 = value as f64;
         Ok(())
@@ -269,9 +270,9 @@ impl Visitor<'_> for FloatReader<'_> {
 }
 
 /// Reads a boolean, and also accepts strings, 0 and 1.
-struct BoolReader<'x>(&'x mut bool);
+struct LenientBoolVisitor<'x>(&'x mut bool);
 
-impl Visitor<'_> for BoolReader<'_> {
+impl Visitor<'_> for LenientBoolVisitor<'_> {
     type Value = ();
 
     fn expecting(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -321,10 +322,10 @@ macro_rules! scalars {
 }
 
 scalars! {
-    i32: IntReader, 11;
-    i64: IntReader, 20;
-    f64: FloatReader, 24;
-    bool: BoolReader, 5;
+    i32: LenientIntVisitor, 11;
+    i64: LenientIntVisitor, 20;
+    f64: LenientFloatVisitor, 24;
+    bool: LenientBoolVisitor, 5;
 }
 
 /// Reads any JSON value and keeps it unchanged.
@@ -337,7 +338,7 @@ impl<'de> Field<'de> for serde_json::Value {
 
 impl WritableField for serde_json::Value {
     fn json_size(&self) -> usize {
-        // A rough estimate is enough: only clients send these values.
+        // A rough size estimate is enough: only clients send arbitrary JSON values.
         64
     }
 }

@@ -6,9 +6,9 @@ use rand_chacha::rand_core::{Rng, SeedableRng};
 
 use super::Log;
 use crate::entry::{Entry, EntryKind};
-use crate::recovered::RecoveredState;
+use crate::recovered_state::RecoveredState;
 use crate::types::{EntryId, Index, LogBase, Term};
-use crate::writes::Writes;
+use crate::writes::WriteTracker;
 
 /// A minimal reference model of the log.
 struct Model {
@@ -48,9 +48,9 @@ fn random_below(rng: &mut ChaCha8Rng, end: u64) -> u64 {
 }
 
 fn assert_log_matches_model(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
-    assert_eq!(log.base(), model.base);
+    assert_eq!(log.compaction_point(), model.base);
     assert_eq!(log.last(), model.last());
-    assert_eq!(log.durable(), model.durable);
+    assert_eq!(log.durable_index(), model.durable);
     let (first, last) = (model.base.id.index.0, model.last().index.0);
     for index in first.saturating_sub(2)..last + 3 {
         assert_eq!(
@@ -70,7 +70,7 @@ fn assert_log_matches_model(log: &Log, model: &Model, rng: &mut ChaCha8Rng) {
             "agreeable for {asked:?}"
         );
     }
-    let cached = log.first_cached();
+    let cached = log.first_cached_index();
     assert!(
         cached.0 <= model.durable.0 + 1,
         "an entry that is not durable left the cache"
@@ -193,23 +193,23 @@ fn recovered_entries_of_unknown_size_are_compacted_gradually() {
         log.append(entry);
     }
     log.mark_durable(Index(1_500));
-    // 50,000 new bytes replace half of the 100,000 bytes that were estimated for the old entries.
+    // 50,000 new bytes push out half of the 100,000 bytes that were estimated for the old entries.
     let cut = log.compaction_index(Index(1_500), 100_000).0;
     assert!((495..=505).contains(&cut), "cut at {cut}");
 }
 
-/// R13: entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended again.
-/// The completion of the first write must not count for them.
+/// Entries 5 and 6 of term 1 are being written, are replaced by entry 5 of term 2, and are then appended
+/// again. The completion of the first write must not count for them. See `Bug::R13`.
 #[test]
 fn write_completion_of_overwritten_entry_is_ignored() {
-    let mut writes = Writes::new(crate::types::HardState::default(), Index(4));
+    let mut writes = WriteTracker::new(crate::types::HardState::default(), Index(4));
     let first = writes.submit(None, Index(6));
     writes.truncate_from(Index(5));
     let second = writes.submit(None, Index(5));
     writes.truncate_from(Index(5));
     let third = writes.submit(None, Index(6));
-    assert_eq!(writes.confirm(first), Some(Index(4)));
-    assert_eq!(writes.confirm(second), Some(Index(4)));
-    assert_eq!(writes.confirm(third), Some(Index(6)));
-    assert_eq!(writes.confirm(third), None);
+    assert_eq!(writes.mark_persisted(first), Some(Index(4)));
+    assert_eq!(writes.mark_persisted(second), Some(Index(4)));
+    assert_eq!(writes.mark_persisted(third), Some(Index(6)));
+    assert_eq!(writes.mark_persisted(third), None);
 }

@@ -1,49 +1,51 @@
-//! Bugs that are deliberately injected into the components around the core. Bugs of the core itself are in `raft::Bug`,
-//! behind the feature `seeded-bugs`. The simulator can only be trusted if it detects each of them.
+//! Bugs that are deliberately injected into the components around the Raft core. Bugs of the core itself are in
+//! `raft::Bug`, behind the feature `seeded-bugs`. The simulator can only be trusted if it detects each of them.
 
 /// A one-line bug in the simulated storage, state machine or runtime.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum SimBug {
-    /// R1, R2: messages that must wait for a write are sent as soon as the write is submitted.
+    /// Injected bug: messages that must wait for a write are sent as soon as the write is submitted (hazards R1, R2).
     SendsBeforeSync,
-    /// R15: the log is reset to a snapshot whose file is not on the disk yet.
+    /// Injected bug: the log is reset to a snapshot whose file is not on the disk yet (hazard R15).
     ResetBeforeSnapshot,
-    /// R16: the applied index is not written atomically with the effects of the applied entries.
-    AppliedIndexApart,
-    /// R17: a repeated operation is applied again.
+    /// Injected bug: the applied index is not written atomically with the effects of the applied entries (hazard R16).
+    AppliedIndexNotAtomic,
+    /// Injected bug: a repeated operation is applied again (hazard R17).
     NoDedup,
-    /// R30: a wiped node keeps its previous incarnation.
+    /// Injected bug: a wiped node keeps its previous incarnation (hazard R30).
     WipeKeepsIncarnation,
-    /// R43: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again.
-    SuspicionEndsAtMark,
-    /// R44: the recorded fsync position is not lowered before a truncation below it.
-    MarkNotLowered,
-    /// R48: deduplication treats all counters below the highest one as already applied.
+    /// Injected bug: the suspect state (possible data loss) ends when the log reaches the recorded fsync position again
+    /// (hazard R43).
+    DataLossFlagClearedEarly,
+    /// Injected bug: the recorded fsync position is not lowered before a truncation below it (hazard R44).
+    CheckpointNotLowered,
+    /// Injected bug: deduplication treats all operation sequence numbers below the highest one as already applied
+    /// (hazard R48).
     DedupByHighest,
-    /// R48: after a restart, counters are reset but the old session is reused.
+    /// Injected bug: after a restart, operation sequence numbers are reset but the old deduplication session is reused
+    /// (hazard R48).
     SessionReused,
-    /// R50: a bootstrap node with an empty disk creates a second cluster next to the running one.
-    FoundsTwice,
-    /// R51: the suspect state (possible data loss) does not survive a restart.
-    SuspicionForgotten,
-    /// R52: data in the page cache is treated as durable after a failed sync.
+    /// Injected bug: a bootstrap node with an empty disk creates a second cluster next to the running one (hazard R50).
+    BootstrapsTwice,
+    /// Injected bug: the data loss flag does not survive a restart (hazard R51).
+    DataLossFlagNotPersisted,
+    /// Injected bug: data in the page cache is treated as durable after a failed sync (hazard R52).
     CacheTrusted,
 }
 
 impl SimBug {
-    /// All variants.
     pub(crate) const ALL: [SimBug; 12] = [
         SimBug::SendsBeforeSync,
         SimBug::ResetBeforeSnapshot,
-        SimBug::AppliedIndexApart,
+        SimBug::AppliedIndexNotAtomic,
         SimBug::NoDedup,
         SimBug::WipeKeepsIncarnation,
-        SimBug::SuspicionEndsAtMark,
-        SimBug::MarkNotLowered,
+        SimBug::DataLossFlagClearedEarly,
+        SimBug::CheckpointNotLowered,
         SimBug::DedupByHighest,
         SimBug::SessionReused,
-        SimBug::FoundsTwice,
-        SimBug::SuspicionForgotten,
+        SimBug::BootstrapsTwice,
+        SimBug::DataLossFlagNotPersisted,
         SimBug::CacheTrusted,
     ];
 }

@@ -1,11 +1,11 @@
-//! The simulated disk of a node: log, mark (the recorded vote and fsync position), snapshots and state tables. It
-//! follows rules 1-6 of "The log" in the design.
+//! The simulated disk of a node: log, log checkpoint (the recorded vote and fsync position), snapshots and state
+//! tables. It follows the durability and recovery rules of the `storage` crate.
 //!
-//! Persists wait in a queue, several are merged into one write, and the write is synced some time later. After a crash
-//! in between, the write may or may not be on disk (the scanner drops a torn last batch entirely, so a prefix of the
-//! queue survives), and so may the update of the fsync position that follows it. A failed sync may leave the write
-//! visible in the page cache but missing from stable storage (R52). Bit rot truncates the log; either the scan detects
-//! it, or the recorded fsync position reveals it.
+//! Write requests wait in a queue, several are merged into one write, and the write is synced some time
+//! later. After a crash in between, the write may or may not be on disk (the scanner drops a torn last batch
+//! entirely, so a prefix of the queue survives), and so may the update of the fsync position that follows it.
+//! A failed sync may leave the write visible in the page cache but missing from stable storage. Bit rot
+//! truncates the log; either the scan detects it, or the recorded fsync position reveals it.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -17,10 +17,10 @@ use raft::{
 };
 
 use super::bug::SimBug;
-use super::machine::{Machine, decode_configuration};
 use super::rng::SeededRng;
+use super::state_machine::{StateMachine, decode_configuration};
 
-/// A log: its base and the entries after it.
+/// A simulated log: its compaction point and the entries after it.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Log {
     pub(crate) base: LogBase,
@@ -43,7 +43,7 @@ impl Log {
         self.entries.get(offset as usize)
     }
 
-    /// ID and checksum at an index, including the base.
+    /// Returns the ID and checksum of the entry at `index`, which may be the compaction point.
     pub(crate) fn position_at_index(&self, index: Index) -> Option<LogBase> {
         if index == self.base.id.index {
             return Some(self.base);
@@ -100,9 +100,9 @@ impl Log {
     }
 }
 
-/// The file next to the log that records the vote and the last fsynced entry (rule 2).
+/// The file next to the log that records the vote and the last fsynced entry.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Mark {
+pub(crate) struct LogCheckpoint {
     /// Term and vote; its `commit` is not used.
     pub(crate) hard_state: HardState,
     /// Last entry known to be synced. Never beyond the end of the durable log.
@@ -123,14 +123,14 @@ pub(crate) struct SnapshotFile {
 /// A write that is being synced.
 #[derive(Clone, Copy, Debug)]
 struct InflightWrite {
-    /// Number of persists at the front of the queue that this write contains.
+    /// Number of queued write requests that this sync covers.
     count: usize,
     fails: bool,
 }
 
-/// Result of a completed sync, which the simulation reports to the oracle.
+/// Result of a completed sync, which the simulation reports to the invariant checker.
 pub(crate) enum SyncCompletion {
-    /// These persists are now durable, in order.
+    /// These write requests are now durable, in order.
     Done(Vec<Persist>),
     /// The sync failed. No further write becomes durable until the process restarts.
     Failed {
@@ -153,34 +153,35 @@ pub(crate) struct Disk {
     /// The log as reads see it, including the page cache.
     pub(crate) log: Log,
     hard_state: HardState,
-    /// The membership at the base of the log; empty when none is known.
+    /// The membership at the compaction point; empty when none is known.
     base_configuration: Arc<Configuration>,
-    pub(crate) mark: Mark,
+    pub(crate) mark: LogCheckpoint,
     pub(crate) snapshot: Option<SnapshotFile>,
     partial: Option<(SnapshotMeta, Vec<u8>)>,
-    /// The state tables, as in the page cache and (below) as guaranteed to survive a power cut.
-    pub(crate) machine: Machine,
-    pub(crate) machine_synced: Machine,
+    /// The state tables as reads see them, including unsynced changes in the page cache.
+    pub(crate) machine: StateMachine,
+    /// The state tables that are guaranteed to survive a power cut.
+    pub(crate) machine_synced: StateMachine,
     queue: VecDeque<Persist>,
-    flight: Option<InflightWrite>,
+    inflight_write: Option<InflightWrite>,
     /// A sync failed: no write of this process will be synced any more.
     pub(crate) poisoned: bool,
     /// Contents of stable storage, if it lags behind the page cache after a failed sync.
-    behind: Option<Box<StableStorage>>,
-    /// Whether the journal scan at startup will find a gap in the log.
+    stable_storage: Option<Box<StableStorage>>,
+    /// Whether the WAL scan at startup will find a gap in the log.
     scanned_damage: bool,
     /// Whether corruption was injected, so that the node is right to suspect data loss.
     pub(crate) damaged: bool,
     /// End of the log before it lost entries without leaving evidence on this disk.
-    lost: Option<EntryId>,
-    /// Whether the write being completed marks this node as suspect (possible data loss). Messages that waited for this
-    /// write were created before that.
-    pub(crate) is_raising: bool,
-    /// The snapshot before the newest one, while that one is not synced ([`SimBug::ResetBeforeSnapshot`]).
+    last_before_loss: Option<EntryId>,
+    /// Whether the write being completed marks this node as suspect (possible data loss). Messages that
+    /// waited for this write were created before the node became suspect.
+    pub(crate) is_raising_suspicion: bool,
+    /// The previous snapshot, kept until the newest one is synced ([`SimBug::ResetBeforeSnapshot`]).
     previous_snapshot: Option<Option<SnapshotFile>>,
     bug: Option<SimBug>,
-    /// Whether a suspect node that loses more data renews its suspect state with the current boot number (restart
-    /// counter). Without this, the leader has to distrust a suspect node after every restart.
+    /// Whether a node already flagged for possible data loss records its current restart counter when it loses more.
+    /// Without this, the leader has to distrust a flagged node after every restart.
     pub(crate) renews_suspicion: bool,
 }
 
@@ -189,7 +190,7 @@ struct StableStorage {
     log: Log,
     hard_state: HardState,
     base_configuration: Arc<Configuration>,
-    /// Later writes were synced after the lost one, so the scanner finds valid batches after a hole.
+    /// Later writes were synced after the lost one, so the WAL scan at startup finds valid batches after a hole.
     later_writes: bool,
 }
 
@@ -225,19 +226,19 @@ impl Disk {
 
     /// Starts a sync if there is something to write and none is in progress. Returns whether it started one.
     pub(crate) fn start_sync(&mut self, fold_max: usize, fails: bool) -> bool {
-        if self.flight.is_some() || self.queue.is_empty() || self.poisoned {
+        if self.inflight_write.is_some() || self.queue.is_empty() || self.poisoned {
             return false;
         }
         let count = self.queue.len().min(fold_max);
-        self.flight = Some(InflightWrite { count, fails });
-        if self.bug != Some(SimBug::MarkNotLowered) {
+        self.inflight_write = Some(InflightWrite { count, fails });
+        if self.bug != Some(SimBug::CheckpointNotLowered) {
             self.lower_synced_position(count);
         }
         true
     }
 
-    /// Rule 2: before a batch that truncates at or below the recorded fsync position, or an install that discards
-    /// entries up to it, a lower position is written and synced first.
+    /// Lowers and syncs the recorded fsync position before a truncation or a snapshot installation removes
+    /// entries at or below it.
     fn lower_synced_position(&mut self, count: usize) {
         for persist in self.queue.iter().take(count) {
             if let Some(meta) = &persist.reset_to {
@@ -248,7 +249,7 @@ impl Disk {
                 .truncate_from
                 .filter(|from| *from <= self.mark.synced.index)
             {
-                // An index below the log base is covered by the base.
+                // For a compacted index, use the compaction point.
                 let stays = self
                     .log
                     .position_at_index(from.prev())
@@ -259,11 +260,11 @@ impl Disk {
     }
 
     /// Completes the sync in progress.
-    pub(crate) fn finish_sync(&mut self, dice: &mut SeededRng, raise_mark: bool) -> SyncCompletion {
-        let flight = self.flight.take().expect("a sync is under way");
+    pub(crate) fn finish_sync(&mut self, rng: &mut SeededRng, raise_mark: bool) -> SyncCompletion {
+        let flight = self.inflight_write.take().expect("a sync is under way");
         if flight.fails {
             self.poisoned = true;
-            let cached = dice.one_in(2);
+            let cached = rng.one_in(2);
             if cached {
                 self.save_stable_storage();
                 self.write_log(flight.count);
@@ -271,16 +272,16 @@ impl Disk {
             return SyncCompletion::Failed { cached };
         }
         self.write_log(flight.count);
-        self.write_mark(flight.count, raise_mark && self.queue.len() == flight.count);
-        if let Some(platter) = &mut self.behind {
+        self.write_checkpoint(flight.count, raise_mark && self.queue.len() == flight.count);
+        if let Some(platter) = &mut self.stable_storage {
             platter.later_writes = true;
         }
         SyncCompletion::Done(self.queue.drain(..flight.count).collect())
     }
 
     fn save_stable_storage(&mut self) {
-        if self.behind.is_none() {
-            self.behind = Some(Box::new(StableStorage {
+        if self.stable_storage.is_none() {
+            self.stable_storage = Some(Box::new(StableStorage {
                 log: self.log.clone(),
                 hard_state: self.hard_state,
                 base_configuration: self.base_configuration.clone(),
@@ -324,7 +325,7 @@ impl Disk {
             self.hard_state = hard_state;
         }
         if let Some(base) = persist.compact_to {
-            self.record_base_configuration(base.id.index);
+            self.record_compacted_membership(base.id.index);
             self.log.compact_to(base);
         }
     }
@@ -363,29 +364,29 @@ impl Disk {
     }
 
     /// Records the newest membership among the entries that are about to be compacted.
-    fn record_base_configuration(&mut self, index: Index) {
+    fn record_compacted_membership(&mut self, index: Index) {
         let cut = self.log.entries.iter().take_while(|entry| entry.index() <= index);
         if let Some(entry) = cut.filter(|entry| entry.kind == EntryKind::Configuration).last() {
             self.base_configuration = Arc::new(decode_configuration(&entry.payload));
         }
     }
 
-    fn write_mark(&mut self, count: usize, raise: bool) {
+    fn write_checkpoint(&mut self, count: usize, raise: bool) {
         self.mark.hard_state = self.hard_state;
         self.mark.resetting = None;
         if raise {
             self.mark.synced = self.log.last().id;
         }
-        self.is_raising = false;
+        self.is_raising_suspicion = false;
         for persist in self.queue.iter().take(count) {
             if persist.raise_suspicion {
                 self.mark.suspicion = Some(self.mark.boot);
-                self.is_raising = true;
+                self.is_raising_suspicion = true;
             }
             if persist.clear_suspicion {
                 self.mark.suspicion = None;
                 self.damaged = false;
-                self.lost = None;
+                self.last_before_loss = None;
             }
         }
     }
@@ -394,19 +395,21 @@ impl Disk {
 
     /// The log that survives a power cut.
     pub(crate) fn durable_log(&self) -> &Log {
-        self.behind.as_ref().map_or(&self.log, |platter| &platter.log)
+        self.stable_storage
+            .as_ref()
+            .map_or(&self.log, |platter| &platter.log)
     }
 
-    /// The term and vote that survive a power cut. They are stored both in the log and with the recorded fsync position
-    /// (rule 3).
+    /// The term and vote that survive a power cut. They are stored both in the log and with the recorded
+    /// fsync position.
     pub(crate) fn durable_vote(&self) -> HardState {
-        self.behind
+        self.stable_storage
             .as_ref()
             .map_or(self.hard_state, |platter| platter.hard_state)
     }
 
     /// The entry at an index after all submitted writes have completed.
-    pub(crate) fn submitted_position(&self, index: Index) -> Option<LogBase> {
+    pub(crate) fn entry_after_pending_writes(&self, index: Index) -> Option<LogBase> {
         for persist in self.queue.iter().rev() {
             if let Some(entry) = persist.entries.iter().find(|entry| entry.index() == index) {
                 return Some(LogBase {
@@ -427,8 +430,8 @@ impl Disk {
         self.log.position_at_index(index)
     }
 
-    /// First index after the log base, taking submitted writes into account.
-    pub(crate) fn submitted_base(&self) -> Index {
+    /// Index of the compaction point, taking submitted writes into account.
+    pub(crate) fn submitted_compaction_index(&self) -> Index {
         let resets = self
             .queue
             .iter()
@@ -506,7 +509,7 @@ impl Disk {
         let Some(file) = self.snapshot.as_ref().filter(|file| file.meta == *meta) else {
             return false;
         };
-        self.machine = Machine::decode(&file.bytes, &meta.configuration);
+        self.machine = StateMachine::decode(&file.bytes, &meta.configuration);
         self.machine_synced = self.machine.clone();
         self.previous_snapshot = None;
         true
@@ -516,37 +519,37 @@ impl Disk {
 
     /// Crashes the process. With `power`, unsynced data is lost too. Returns whether a write was in progress, and
     /// whether the crash happened between syncing the log and recording the fsync position.
-    pub(crate) fn crash(&mut self, power: bool, dice: &mut SeededRng) -> (bool, bool) {
-        let in_flight = self.flight.is_some() || !self.queue.is_empty();
+    pub(crate) fn crash(&mut self, power: bool, rng: &mut SeededRng) -> (bool, bool) {
+        let in_flight = self.inflight_write.is_some() || !self.queue.is_empty();
         let mut between = false;
-        if let Some(flight) = self.flight.take() {
-            // Either the batch reached the disk completely, or the scanner drops it completely.
-            if !flight.fails && dice.one_in(2) {
+        if let Some(flight) = self.inflight_write.take() {
+            // Either the batch reached the disk completely, or the WAL scan at startup drops it completely.
+            if !flight.fails && rng.one_in(2) {
                 self.write_log(flight.count);
-                between = dice.one_in(2);
+                between = rng.one_in(2);
                 if !between {
-                    self.write_mark(flight.count, false);
+                    self.write_checkpoint(flight.count, false);
                 }
             }
         }
         self.queue.clear();
         self.poisoned = false;
         if power {
-            self.lose_page_cache(dice);
+            self.lose_page_cache(rng);
             if let Some(previous) = self.previous_snapshot.take() {
                 self.snapshot = previous;
             }
         }
-        if self.bug == Some(SimBug::AppliedIndexApart) {
-            self.forget_applied_index(dice);
+        if self.bug == Some(SimBug::AppliedIndexNotAtomic) {
+            self.roll_back_applied_index(rng);
         }
         (in_flight, between)
     }
 
     /// Drops the latest changes of the state tables, and of a log whose failed sync was never repaired.
-    fn lose_page_cache(&mut self, dice: &mut SeededRng) {
+    fn lose_page_cache(&mut self, rng: &mut SeededRng) {
         let newest = self.machine.applied.id.index.0;
-        let keep = dice.range(self.machine_synced.applied.id.index.0, newest);
+        let keep = rng.range(self.machine_synced.applied.id.index.0, newest);
         let mut machine = self.machine_synced.clone();
         while machine.applied.id.index.0 < keep {
             let Some(entry) = self.log.get(machine.applied.id.index.next()) else {
@@ -555,7 +558,7 @@ impl Disk {
             machine.apply(entry, None);
         }
         self.machine = machine;
-        if let Some(platter) = self.behind.take() {
+        if let Some(platter) = self.stable_storage.take() {
             self.log = platter.log;
             self.hard_state = platter.hard_state;
             self.base_configuration = platter.base_configuration;
@@ -564,9 +567,9 @@ impl Disk {
         }
     }
 
-    /// [`SimBug::AppliedIndexApart`]: keeps the effects of the entries, but rolls back the applied index.
-    fn forget_applied_index(&mut self, dice: &mut SeededRng) {
-        let back = dice.next_below(4);
+    /// [`SimBug::AppliedIndexNotAtomic`]: keeps the effects of the entries, but rolls back the applied index.
+    fn roll_back_applied_index(&mut self, rng: &mut SeededRng) {
+        let back = rng.next_below(4);
         let index = Index(self.machine.applied.id.index.0.saturating_sub(back));
         if let Some(at) = self
             .log
@@ -577,24 +580,24 @@ impl Disk {
         }
     }
 
-    /// Destroys part of the log. If `seen`, the scanner detects the gap. Otherwise the log is cleanly truncated below
-    /// the recorded fsync position, so that only this position reveals the loss (a loss above it is undetectable, which
-    /// is a known limitation).
-    pub(crate) fn inject_bit_rot(&mut self, dice: &mut SeededRng) -> bool {
+    /// Destroys part of the log. If `seen`, the WAL scan at startup detects the gap. Otherwise the log is cleanly
+    /// truncated below the recorded fsync position, so that only this position reveals the loss (a loss above it is
+    /// undetectable, which is a known limitation).
+    pub(crate) fn inject_bit_rot(&mut self, rng: &mut SeededRng) -> bool {
         let base = self.log.base.id.index.0;
         let last = self.log.last().id.index.0;
         let marked = self.mark.synced.index.0.min(last);
-        let seen = dice.one_in(2);
+        let seen = rng.one_in(2);
         let highest = if seen { last } else { marked };
         if highest <= base {
             return false;
         }
-        let from = dice.range(base + 1, highest);
+        let from = rng.range(base + 1, highest);
         self.log.truncate_from(Index(from));
         self.scanned_damage |= seen;
         self.damaged = true;
-        // The term and vote in the log may be rolled back too; the separate record (`Mark`) still has them.
-        if dice.one_in(2) {
+        // The term and vote in the log may be rolled back too; the separate record (`LogCheckpoint`) still has them.
+        if rng.one_in(2) {
             self.hard_state = HardState {
                 term: self.log.last().id.term,
                 vote: None,
@@ -608,7 +611,7 @@ impl Disk {
     /// so that the loss is locally undetectable. Applied entries are kept, because log and state would otherwise be
     /// inconsistent. The newest membership is kept too: with an older one in which it is the only voter, a node would
     /// elect itself, and no core could prevent that. Returns whether any entries could be removed.
-    pub(crate) fn truncate_log_undetectably(&mut self, dice: &mut SeededRng) -> bool {
+    pub(crate) fn truncate_log_undetectably(&mut self, rng: &mut SeededRng) -> bool {
         let last = self.log.last().id;
         let mut entries = self.log.entries.iter().rev();
         let membership = entries.find(|entry| entry.kind == EntryKind::Configuration);
@@ -623,28 +626,28 @@ impl Disk {
             return false;
         }
         self.log
-            .truncate_from(Index(dice.range(stays.0 + 1, last.index.0)));
+            .truncate_from(Index(rng.range(stays.0 + 1, last.index.0)));
         if self.mark.synced.index > self.log.last().id.index {
             self.mark.synced = self.log.last().id;
         }
-        self.lost = Some(last);
+        self.last_before_loss = Some(last);
         true
     }
 
     /// Returns whether the log has grown back to where it ended before it was shortened.
     pub(crate) fn has_regained_lost_entries(&self) -> bool {
-        self.lost
+        self.last_before_loss
             .is_none_or(|lost| self.log.last().id.index >= lost.index)
     }
 
-    /// Returns whether the disk has lost data, so that the node is right to be suspect.
+    /// Returns whether the disk has lost data, so that the node is right to report data loss.
     pub(crate) fn has_lost_data(&self) -> bool {
-        self.damaged || self.lost.is_some()
+        self.damaged || self.last_before_loss.is_some()
     }
 
     /// Replaces the data directory with an older copy. The other members know a higher boot number of this node than
-    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boots.rs`).
-    pub(crate) fn restore_old_copy(&mut self, copy: Disk) {
+    /// the copy has. They report it when the node starts, and the node marks itself as suspect (`membership/boot_numbers.rs`).
+    pub(crate) fn restore_stale_data_dir(&mut self, copy: Disk) {
         let newest = self.mark.boot;
         *self = copy;
         self.mark.boot = newest;
@@ -655,23 +658,26 @@ impl Disk {
 
     // ---- opening -----------------------------------------------------------------------------------
 
-    /// Opens the disk like the real storage (rules 3-6).
+    /// Opens the disk and performs crash recovery, like the real storage.
     pub(crate) fn open(&mut self, id: raft::NodeId, incarnation: raft::Incarnation) -> OpenedDisk {
-        assert!(self.flight.is_none() && self.queue.is_empty(), "opened twice");
+        assert!(
+            self.inflight_write.is_none() && self.queue.is_empty(),
+            "opened twice"
+        );
         self.mark.boot = Boot(self.mark.boot.0 + 1);
-        self.merge_votes();
-        self.finish_reset();
-        self.install_if_behind();
-        let newly_suspect = self.update_suspicion();
+        self.reconcile_stored_votes();
+        self.finish_interrupted_log_reset();
+        self.install_snapshot_if_behind();
+        let newly_suspect = self.update_data_loss_flag();
         self.reset_log_to_applied();
         if self.bug != Some(SimBug::CacheTrusted) {
-            // Rule 6: the data is rewritten and synced before the node responds to any message.
-            self.behind = None;
+            // Log data that is only in the page cache is rewritten and synced before the node responds to any message.
+            self.stable_storage = None;
             self.mark.synced = self.log.last().id;
             self.mark.hard_state = self.hard_state;
         }
         let suspicion = self.mark.suspicion;
-        if self.bug == Some(SimBug::SuspicionForgotten) {
+        if self.bug == Some(SimBug::DataLossFlagNotPersisted) {
             self.mark.suspicion = None;
         }
         let recovered = RecoveredState {
@@ -689,8 +695,9 @@ impl Disk {
         }
     }
 
-    /// Rule 3: the higher term wins; within a term, a vote wins over no vote.
-    fn merge_votes(&mut self) {
+    /// Merges the two stored copies of the vote: the higher term wins; within a term, a vote wins over no
+    /// vote.
+    fn reconcile_stored_votes(&mut self) {
         let marked = self.mark.hard_state;
         if marked.term > self.hard_state.term {
             self.hard_state = HardState {
@@ -707,7 +714,7 @@ impl Disk {
     /// Completes a log reset that was recorded as pending but interrupted by a crash. Only in this case may a snapshot
     /// substitute for the last fsynced entry. A snapshot that the node created itself and that happens to cover the
     /// entry does not: a log that has lost this entry may also have lost everything acknowledged since.
-    fn finish_reset(&mut self) {
+    fn finish_interrupted_log_reset(&mut self) {
         let Some(announced) = self
             .mark
             .resetting
@@ -743,7 +750,7 @@ impl Disk {
     }
 
     /// Installs the snapshot if a crash happened between the log reset and the installation.
-    fn install_if_behind(&mut self) {
+    fn install_snapshot_if_behind(&mut self) {
         if self.machine.applied.id.index >= self.log.base.id.index {
             return;
         }
@@ -756,14 +763,13 @@ impl Disk {
         assert!(self.install_snapshot(&meta));
     }
 
-    /// Updates the suspect state (possible data loss) according to rule 5. Returns whether the node has just become
-    /// suspect.
-    fn update_suspicion(&mut self) -> bool {
+    /// Updates the data loss flag at startup. Returns whether the node has just become suspect.
+    fn update_data_loss_flag(&mut self) -> bool {
         let mark = self.mark.synced;
         let held = mark.index < self.log.base.id.index || self.contains_entry(mark);
         let lost = self.scanned_damage || !held || self.state_diverges_from_log();
         self.scanned_damage = false;
-        if self.bug == Some(SimBug::SuspicionEndsAtMark) && !lost {
+        if self.bug == Some(SimBug::DataLossFlagClearedEarly) && !lost {
             self.mark.suspicion = None;
         }
         let newly_suspect = lost && (self.mark.suspicion.is_none() || self.renews_suspicion);
@@ -779,7 +785,7 @@ impl Disk {
             && self.log.position_at_index(applied.id.index) != Some(applied)
     }
 
-    /// Rule 5: a log that ends before the applied index is reset to that index. The state is synced first.
+    /// Resets a log that ends before the applied index to that index. The state is synced first.
     fn reset_log_to_applied(&mut self) {
         if self.machine.applied.id.index <= self.log.last().id.index {
             return;

@@ -1,30 +1,30 @@
-//! The healing phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
-//! every suspicion must be cleared, wiped nodes must be members again, and one write and one read of every key must
-//! succeed. Then all replicas must be equal and contain every acknowledged write.
+//! The recovery phase, without faults. Within a bounded time there must be a leader, every member must have caught up,
+//! no node may still be suspected of data loss, wiped nodes must be members again, and one write and one read of every
+//! key must succeed. Then all replicas must be equal and contain every acknowledged write.
 
 use bytes::Bytes;
 use raft::{Append, Body, Boot, DiskSpaceLevel, Entry, EntryId, EntryKind, Input, Message, Sender};
 
 use super::invariants::{CheckResult, Violation, acknowledged_writes};
-use super::machine::KEYS_MAX;
 use super::node::SessionState;
 use super::plan::MICROS_PER_MS;
+use super::state_machine::KEYS_MAX;
 use super::world::World;
 
-/// Timeout of the healing phase, in virtual time. Elections take at most a few seconds with the longest timeouts of any
-/// plan; the rest is for removing and adding members one by one.
+/// Timeout of the fault-free recovery phase, in virtual time. Elections take at most a few seconds with the longest
+/// timeouts of any seed; the rest is for removing and adding members one by one.
 const HEAL_TIMEOUT_US: u64 = 120_000 * MICROS_PER_MS;
 
 /// Interval at which the simulated operator checks the cluster.
 const OPERATOR_POLL_INTERVAL_US: u64 = 50 * MICROS_PER_MS;
 
 impl World {
-    /// Runs the healing phase.
+    /// Runs the fault-free recovery phase.
     pub(crate) fn heal(&mut self) -> CheckResult {
         self.end_faults()?;
-        // Use a light client load instead of the plan's, so that the writes below can settle.
+        // Reduce the client load, so that the final verification writes can complete.
         self.plan.client_every_us = 5 * MICROS_PER_MS;
-        // The log writer must merge all queued writes, or a disk that the plan made slow never catches up.
+        // The log writer must merge all queued writes, or a slow simulated disk never catches up.
         self.plan.fold_max = usize::MAX;
         // With one single-entry append in flight at a time, thousands of entries to resend, and the slowest disks and
         // links, a lagging node would appear to be stuck.
@@ -34,7 +34,7 @@ impl World {
             |world| world.writes_and_reads_done(),
             "one write and one read of every key",
         )?;
-        if self.plan.installs_long {
+        if self.plan.slow_installs {
             self.run_until_done(
                 |world| Ok(world.no_member_needs_snapshot()),
                 "members that keep up with the writes",
@@ -44,7 +44,7 @@ impl World {
         self.quiet = true;
         self.run_until_done(|world| world.is_cluster_settled(), "a settled cluster")?;
         self.check_final_state()?;
-        self.check_conflicts()
+        self.check_log_conflicts_reported()
     }
 
     /// Returns whether no member needs a snapshot, although writes continue.
@@ -63,17 +63,17 @@ impl World {
     /// active that could replace that leader.
     fn shorten_follower_log(&mut self) -> CheckResult {
         let leader = self.leader();
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        if leader.is_some() && leader != Some(at) && self.dice.one_in(4) {
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        if leader.is_some() && leader != Some(at) && self.rng.one_in(4) {
             self.damages = 0;
             return self.truncate_log_undetectably(at);
         }
         Ok(())
     }
 
-    /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No core can
-    /// repair that, but every node that has the entry must keep it and report the conflict.
-    fn check_conflicts(&mut self) -> CheckResult {
+    /// The final check: a leader is missing a committed entry, as if two of three disks were rolled back. No Raft
+    /// implementation can repair that, but every node that has the entry must keep it and report the conflict.
+    fn check_log_conflicts_reported(&mut self) -> CheckResult {
         for node in &mut self.nodes {
             let Some(process) = &mut node.process else {
                 continue;
@@ -93,7 +93,7 @@ impl World {
                 index: index.prev(),
                 ..before.id
             };
-            let entry = Entry::seal(id, EntryKind::Noop, Bytes::new(), before.checksum);
+            let entry = Entry::with_checksum(id, EntryKind::Noop, Bytes::new(), before.checksum);
             process.raft.step(Input::Message(Message {
                 sender: Sender {
                     id: leader.id,
@@ -186,21 +186,21 @@ impl World {
     /// Returns whether every key was written and read since the faults ended. Issues the missing operations.
     fn writes_and_reads_done(&mut self) -> Result<bool, Violation> {
         let goal = *self.heal_goal.get_or_insert_with(|| {
-            let mut goal = self.oracle.told.versions;
+            let mut goal = self.oracle.observations.versions;
             for version in &mut goal {
                 *version += 1;
             }
             goal
         });
         let keys = usize::from(self.plan.keys).min(KEYS_MAX);
-        let reported = self.oracle.told.versions;
+        let reported = self.oracle.observations.versions;
         if reported
             .iter()
             .zip(goal)
             .take(keys)
             .any(|(reported, goal)| *reported < goal)
         {
-            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
+            let at = self.rng.next_below(self.nodes.len() as u64) as usize;
             self.client_write(at)?;
             return Ok(false);
         }
@@ -210,14 +210,14 @@ impl World {
             return Ok(true);
         }
         for key in 0..keys {
-            let at = self.dice.next_below(self.nodes.len() as u64) as usize;
+            let at = self.rng.next_below(self.nodes.len() as u64) as usize;
             self.issue_reads(at, key as u8, 1)?;
         }
         Ok(false)
     }
 
     /// Returns whether there is a leader, the membership is not joint, and all members are running, caught up and not
-    /// suspect.
+    /// suspected of data loss.
     fn is_cluster_settled(&mut self) -> Result<bool, Violation> {
         let Some(leader) = self.leader() else {
             return Ok(false);
@@ -252,7 +252,7 @@ impl World {
         for node in &self.nodes {
             acknowledged_writes::check(
                 &self.oracle.history,
-                self.oracle.told.index,
+                self.oracle.observations.index,
                 node.id,
                 &node.disk.machine,
             )?;

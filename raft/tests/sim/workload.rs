@@ -5,9 +5,9 @@ use raft::{Change, Index, Input, NodeId, ProposalId, ProposalOutcome, ReadId, Re
 
 use super::bug::SimBug;
 use super::invariants::{CheckResult, is_quorum, linearizable_reads};
-use super::machine::ApplyOutcome;
 use super::node::{PendingRead, SessionState};
 use super::plan::MICROS_PER_MS;
+use super::state_machine::ApplyOutcome;
 use super::world::World;
 
 /// Time after which a write without a response is retried.
@@ -16,16 +16,16 @@ const WRITE_RETRY_TIMEOUT_US: u64 = 150 * MICROS_PER_MS;
 /// Maximum number of pending reads per node. More would only slow down the run.
 const PENDING_READS_MAX: usize = 64;
 
-/// Proposal ID of membership changes and transfers. It belongs to no process generation.
+/// Proposal ID of membership changes and transfers. It never collides with the ID of a client write.
 const OPERATOR_PROPOSAL_ID: ProposalId = ProposalId(u64::MAX);
 
 impl World {
     /// Issues the next client operation.
     pub(crate) fn client_operation(&mut self) -> CheckResult {
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        let work = self.plan.work.clone();
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        let work = self.plan.operations.clone();
         let total = work.write + work.read + work.change + work.transfer;
-        let draw = self.dice.next_below(total);
+        let draw = self.rng.next_below(total);
         if self.healing || draw < work.write {
             self.client_write(at)
         } else if draw < work.write + work.read {
@@ -48,8 +48,8 @@ impl World {
         if !self.is_reachable(at) {
             return Ok(());
         }
-        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
-        let bytes = self.dice.size(0, self.plan.payload_max);
+        let key = self.rng.next_below(u64::from(self.plan.keys)) as u8;
+        let bytes = self.rng.size_in_range(0, self.plan.payload_max);
         let (now, stamp) = (self.now, self.stamps);
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
@@ -57,17 +57,19 @@ impl World {
         match process.proposer.session {
             SessionState::Closed => {
                 // The operator restarts the node, because a restarted node can open a new session.
-                if self.dice.one_in(20) {
+                if self.rng.one_in(20) {
                     self.stop(at, false)
                 } else {
                     Ok(())
                 }
             }
-            SessionState::Opening { asked_us } => {
-                if asked_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
+            SessionState::Opening { requested_us } => {
+                if requested_us.is_some_and(|asked| asked + WRITE_RETRY_TIMEOUT_US > now) {
                     return Ok(());
                 }
-                process.proposer.session = SessionState::Opening { asked_us: Some(now) };
+                process.proposer.session = SessionState::Opening {
+                    requested_us: Some(now),
+                };
                 let open = process.proposer.open_session_proposal();
                 self.step(at, Input::Propose(vec![open]))
             }
@@ -101,13 +103,13 @@ impl World {
         self.step(at, Input::Propose(proposals))
     }
 
-    /// Handles a proposal that the core has appended or rejected.
+    /// Handles a proposal that the Raft core has appended or rejected.
     pub(crate) fn on_proposal_outcome(&mut self, at: usize, outcome: ProposalOutcome) -> CheckResult {
         if outcome.result.is_ok() {
             return Ok(());
         }
         self.counters.refusals += 1;
-        let give_up = self.dice.one_in(2);
+        let give_up = self.rng.one_in(2);
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -117,15 +119,16 @@ impl World {
         let Some(write) = process.proposer.pending.get(&counter) else {
             return Ok(());
         };
-        // A rejection is only definite if the write was sent once and the network cannot have duplicated it.
+        // A rejection is only definitive if the write was sent once and the network cannot have duplicated
+        // it.
         if write.sent > 1 || !give_up || self.plan.duplicate_ppm > 0 {
             return Ok(());
         }
         let stamp = write.stamp;
         process.proposer.pending.remove(&counter);
         self.oracle
-            .refusals
-            .record_rejection(stamp, self.oracle.once.took_effect(stamp))
+            .rejections
+            .record_rejection(stamp, self.oracle.exactly_once.took_effect(stamp))
     }
 
     /// Handles an entry applied on this node, and responds to the operations that this node proposed.
@@ -156,7 +159,7 @@ impl World {
                 }
                 return Ok(());
             }
-            ApplyOutcome::Nothing | ApplyOutcome::Membership => return Ok(()),
+            ApplyOutcome::Noop | ApplyOutcome::Membership => return Ok(()),
         };
         if (op.node, op.incarnation, op.boot)
             != (proposer.next.node, proposer.next.incarnation, proposer.next.boot)
@@ -172,12 +175,14 @@ impl World {
                 proposer.session = SessionState::Closed;
                 return Ok(());
             }
-            ApplyOutcome::Written { key, version, .. } => self.oracle.told.observe_version(key, version),
+            ApplyOutcome::Written { key, version, .. } => {
+                self.oracle.observations.observe_version(key, version)
+            }
             _ => {}
         }
         self.counters.writes_acked += 1;
-        self.oracle.told.observe_index(index);
-        self.oracle.once.check_acknowledged(write.stamp)
+        self.oracle.observations.observe_index(index);
+        self.oracle.exactly_once.check_acknowledged(write.stamp)
     }
 
     /// [`SimBug::SessionReused`]: the restarted node reuses the session of its first run, with the counter reset to 0.
@@ -196,9 +201,9 @@ impl World {
 
     /// A linearizable read of a random key on this node.
     pub(crate) fn client_read(&mut self, at: usize) -> CheckResult {
-        let key = self.dice.next_below(u64::from(self.plan.keys)) as u8;
-        let batch = if self.dice.one_in(4) {
-            self.dice.range(2, 4)
+        let key = self.rng.next_below(u64::from(self.plan.keys)) as u8;
+        let batch = if self.rng.one_in(4) {
+            self.rng.range(2, 4)
         } else {
             1
         };
@@ -210,7 +215,7 @@ impl World {
         if !self.is_reachable(at) {
             return Ok(());
         }
-        let before = self.oracle.told;
+        let before = self.oracle.observations;
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
         };
@@ -232,7 +237,7 @@ impl World {
         self.step(at, Input::ReadIndex(ids))
     }
 
-    /// Handles the core's response to a read index request.
+    /// Handles the Raft core's response to a read index request.
     pub(crate) fn on_read_outcome(&mut self, at: usize, outcome: ReadOutcome) -> CheckResult {
         let Some(process) = &mut self.nodes[at].process else {
             return Ok(());
@@ -272,7 +277,7 @@ impl World {
             process.reads.swap_remove(place);
             let version = machine.versions[usize::from(read.key)];
             linearizable_reads::check_served_read(&read.before, read.key, version)?;
-            self.oracle.told.observe_version(read.key, version);
+            self.oracle.observations.observe_version(read.key, version);
             self.counters.reads_served += 1;
             self.counters.reads_served_by_followers += u64::from(process.role != RoleKind::Leader);
         }
@@ -281,8 +286,8 @@ impl World {
 
     // ---- the operator ------------------------------------------------------------------------------
 
-    /// Requests a membership change from the leader: the one that a wiped node needs, or else a random one that keeps a
-    /// quorum of intact voters.
+    /// Requests a membership change from the leader: one that replaces a wiped node, or else a random change
+    /// that keeps a quorum of intact voters.
     pub(crate) fn request_membership_change(&mut self) -> CheckResult {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
@@ -316,7 +321,7 @@ impl World {
         if let Some(node) = gone {
             return Some(Change::Remove(node.id));
         }
-        let add = self.healing || self.dice.one_in(2);
+        let add = self.healing || self.rng.one_in(2);
         let outside = self
             .nodes
             .iter()
@@ -329,10 +334,10 @@ impl World {
     }
 
     fn random_change(&mut self, leader: usize) -> Option<Change> {
-        let at = self.dice.next_below(self.nodes.len() as u64) as usize;
-        if self.dice.one_in(3) {
+        let at = self.rng.next_below(self.nodes.len() as u64) as usize;
+        if self.rng.one_in(3) {
             let mut member = self.nodes[at].member();
-            member.address = format!("n{}:{}", member.id, self.dice.range(1, 9));
+            member.address = format!("n{}:{}", member.id, self.rng.range(1, 9));
             return Some(Change::Readdress(member));
         }
         let configuration = self.nodes[leader]
@@ -352,8 +357,8 @@ impl World {
         let Some(leader) = self.leader().filter(|at| self.is_reachable(*at)) else {
             return Ok(());
         };
-        let at = self.dice.next_below(self.nodes.len() as u64);
-        let to = if self.dice.one_in(3) {
+        let at = self.rng.next_below(self.nodes.len() as u64);
+        let to = if self.rng.one_in(3) {
             None
         } else {
             Some(NodeId(at + 1))

@@ -30,11 +30,11 @@ use domain::naming::Instance;
 pub(super) const ROWS: &[HandlerEntry] = rows! {
     QueryMcpServerRequest => QueryMcpServerResponse: query_mcp;
     ReleaseMcpServerRequest => ReleaseMcpServerResponse: release_mcp;
-    McpServerEndpointRequest => McpServerEndpointResponse: mcp_endpoint;
+    McpServerEndpointRequest => McpServerEndpointResponse: handle_mcp_endpoint;
     QueryAgentCardRequest => QueryAgentCardResponse: query_agent;
     ReleaseAgentCardRequest => ReleaseAgentCardResponse: release_agent;
-    AgentEndpointRequest => AgentEndpointResponse: agent_endpoint;
-    BatchAgentEndpointRequest => AgentEndpointResponse: agent_endpoints;
+    AgentEndpointRequest => AgentEndpointResponse: handle_agent_endpoint;
+    BatchAgentEndpointRequest => AgentEndpointResponse: handle_agent_endpoint_batch;
     QueryPromptRequest => QueryPromptResponse: query_prompt;
 };
 
@@ -93,7 +93,7 @@ async fn query_mcp<'a>(
         name,
         version,
         McpClientKind::Clients,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     let server = match found.size_if_large() {
         None => to_json_field(found.render()?)?,
@@ -101,8 +101,8 @@ async fn query_mcp<'a>(
             let slot = call
                 .services()
                 .clients
-                .expensive
-                .acquire(crate::grpc::guard::address(call), bytes)
+                .expensive_reads
+                .acquire(crate::grpc::guard::remote_ip(call), bytes)
                 .await?;
             let rendered = tokio::task::spawn_blocking(move || {
                 let _slot = slot;
@@ -138,11 +138,11 @@ async fn release_mcp<'a>(
         },
     };
     let how = if request.as_draft {
-        McpReleaseMode::Draft { is_there: false }
+        McpReleaseMode::Draft { must_exist: false }
     } else {
         McpReleaseMode::Version
     };
-    let (servers, caller) = (&call.services().ai.mcp, call.caller_recording_denials());
+    let (servers, caller) = (&call.services().ai.mcp, call.caller_with_denial_log());
     let (stored, _) = Box::pin(servers.release(&release, how, &caller)).await?;
     Ok(ReleaseMcpServerResponse {
         id: string_field(&stored, "id").map(|id| id.to_owned().into()),
@@ -169,7 +169,7 @@ impl EndpointOperation {
     }
 }
 
-async fn mcp_endpoint<'a>(
+async fn handle_mcp_endpoint<'a>(
     call: &'a Call,
     request: McpServerEndpointRequest<'a>,
 ) -> Result<McpServerEndpointResponse<'a>, Failure> {
@@ -181,7 +181,7 @@ async fn mcp_endpoint<'a>(
         non_blank_value(&request.version),
     );
     let metadata = version.map(|version| (mcp::INSTANCE_VERSION_KEY.to_owned(), version.to_owned()));
-    let instance = endpoint_instance(
+    let instance = endpoint_to_instance(
         call,
         &request.address,
         i64::from(request.port),
@@ -201,7 +201,7 @@ async fn mcp_endpoint<'a>(
             &namespace,
             name,
             version,
-            &call.caller_recording_denials(),
+            &call.caller_with_denial_log(),
         )?;
         apply_endpoint_operation(call, &service, wish, instance)?;
     }
@@ -211,7 +211,7 @@ async fn mcp_endpoint<'a>(
     })
 }
 
-fn endpoint_instance(
+fn endpoint_to_instance(
     call: &Call,
     address: &str,
     port: i64,
@@ -227,7 +227,7 @@ fn endpoint_instance(
         metadata: metadata.collect(),
         ..NewInstance::default()
     };
-    let (endpoint, instance) = new.check(call.services().naming.registry.metadata_length_max())?;
+    let (endpoint, instance) = new.validate(call.services().naming.registry.metadata_length_max())?;
     Ok((endpoint, instance, true))
 }
 
@@ -256,7 +256,7 @@ async fn query_agent<'a>(
         require_non_blank("agentName", &request.name)?,
         non_blank_value(&request.version),
         non_blank_value(&request.registration_type),
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     Ok(QueryAgentCardResponse {
         card: to_json_field(Value::Object(card).to_string())?,
@@ -280,13 +280,13 @@ async fn release_agent<'a>(
     call.services()
         .ai
         .agents
-        .release(&release, &call.caller_recording_denials())
+        .release(&release, &call.caller_with_denial_log())
         .await?;
     Ok(ReleaseAgentCardResponse::ok())
 }
 
-/// Version and instance of an agent endpoint.
-fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
+/// Parses an agent endpoint into the agent version and the instance to register.
+fn parse_agent_endpoint(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Instance, bool)), Failure> {
     let missing = |name: &str| {
         Failure::invalid_parameter(format!("parameter `endpoint.{name}` can't be empty or null"))
     };
@@ -296,23 +296,23 @@ fn agent_instance(call: &Call, sent: &Object) -> Result<(String, (Endpoint, Inst
     let metadata = AgentEndpoint::build_instance_metadata(sent);
     Ok((
         version.to_owned(),
-        endpoint_instance(call, address, port, metadata)?,
+        endpoint_to_instance(call, address, port, metadata)?,
     ))
 }
 
-async fn agent_endpoint<'a>(
+async fn handle_agent_endpoint<'a>(
     call: &'a Call,
     request: AgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
     let wish = EndpointOperation::parse(&request.kind)?;
     let namespace = ai::parse_namespace(Some(&request.namespace))?;
-    let (version, instance) = agent_instance(call, &parse_json_object("endpoint", &request.endpoint)?)?;
+    let (version, instance) = parse_agent_endpoint(call, &parse_json_object("endpoint", &request.endpoint)?)?;
     let service = call.services().ai.agents.endpoint_service(
         &namespace,
         require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     apply_endpoint_operation(call, &service, wish, instance)?;
     Ok(AgentEndpointResponse {
@@ -321,7 +321,7 @@ async fn agent_endpoint<'a>(
     })
 }
 
-async fn agent_endpoints<'a>(
+async fn handle_agent_endpoint_batch<'a>(
     call: &'a Call,
     request: BatchAgentEndpointRequest<'a>,
 ) -> Result<AgentEndpointResponse<'a>, Failure> {
@@ -337,7 +337,7 @@ async fn agent_endpoints<'a>(
                 "parameter `endpoints` must be a list of 1 to {ENDPOINTS_MAX} endpoints"
             ))
         })?;
-    let set = sent.iter().map(|sent| agent_instance(call, sent));
+    let set = sent.iter().map(|sent| parse_agent_endpoint(call, sent));
     let set = set.collect::<Result<Vec<_>, Failure>>()?;
     let version = set
         .first()
@@ -353,7 +353,7 @@ async fn agent_endpoints<'a>(
         require_non_blank("agentName", &request.name)?,
         &version,
         Action::Write,
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     let set = set.into_iter().map(|(_, instance)| instance).collect();
     NamingClientState::get_or_create(call)?
@@ -380,10 +380,10 @@ async fn query_prompt<'a>(
         &key,
         non_blank_value(&request.version),
         non_blank_value(&request.label),
-        &call.caller_recording_denials(),
+        &call.caller_with_denial_log(),
     )?;
     if non_blank_value(&request.md5) == Some(selected.md5.hex().as_str()) {
-        return Err(Failure::Answer {
+        return Err(Failure::Response {
             code: code::NOT_MODIFIED,
             message: "not modified".to_owned(),
         });

@@ -3,7 +3,7 @@
 mod listen;
 
 pub(in crate::grpc) use listen::{
-    expect_listeners, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
+    notify_all_until_first_listen, listens_to_forbidden_config, recheck_listener_permissions, trigger_reconnect,
 };
 
 use std::borrow::Cow;
@@ -16,14 +16,14 @@ use proto::nacos::{Message, Response, Text, code};
 
 use crate::grpc::dispatch::{Call, EncodedResponse, Failure, HandlerEntry, malformed_body_response, rows};
 use crate::grpc::guard;
-use crate::service::config::{NewConfig, RawConfigName, ServedVersion};
+use crate::service::config::{PublishRequest, RawConfigName, ServedVersion};
 use domain::config::{Client, Entry, Gray, RuleKind, VersionSelector};
 use domain::model::{ConfigKey, Md5Hex, validate};
 use engine::cluster::BoxFuture;
 use engine::error::Error;
 
 /// The handler table entries for config requests.
-pub(super) fn rows() -> impl Iterator<Item = &'static HandlerEntry> {
+pub(super) fn handler_entries() -> impl Iterator<Item = &'static HandlerEntry> {
     ROWS.iter().chain(BORROWING_ROWS).chain(listen::ROWS)
 }
 
@@ -36,17 +36,17 @@ const ROWS: &[HandlerEntry] = rows! {
 /// only once, into the frame.
 const BORROWING_ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigQueryRequest::TYPE,
-    run: query,
+    run: query_config,
 }];
 
-fn query(call: Call) -> BoxFuture<'static, EncodedResponse> {
+fn query_config(call: Call) -> BoxFuture<'static, EncodedResponse> {
     Box::pin(async move {
         let request: ConfigQueryRequest<'_> = match call.payload.read() {
             Ok(request) => request,
             Err(error) => return malformed_body_response(&call, &error),
         };
         let id = request.request_id.clone();
-        let without_config = match read(&call, &request).await {
+        let without_config = match read_config(&call, &request).await {
             Ok(Some(reading)) => return response_with_content(&call, &reading, &request).await,
             // A client that gets "not found" deletes its cached config, so only a node that has caught up may send that
             // response.
@@ -67,23 +67,24 @@ async fn response_with_content(
     reading: &ServedVersion,
     request: &ConfigQueryRequest<'_>,
 ) -> EncodedResponse {
-    let (answer, id) = (response_without_content(reading), request.request_id.clone());
-    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| answer.md5.as_deref() == Some(known)) {
-        return EncodedResponse::from_result(Ok(not_modified_response(answer)), id);
+    let (response, id) = (response_without_content(reading), request.request_id.clone());
+    if non_blank_value(request.local_md5.as_ref()).is_some_and(|known| response.md5.as_deref() == Some(known))
+    {
+        return EncodedResponse::from_result(Ok(not_modified_response(response)), id);
     }
     if let Some(json) = call
         .services()
         .clients
-        .large_texts
+        .large_contents
         .get_or_encode(reading.content())
         .await
     {
         call.compress(&json).await;
-        return call.response_with_field(&answer.with_request_id(id), "content", &json);
+        return call.response_with_field(&response.with_request_id(id), "content", &json);
     }
     let with_text = |content| ConfigQueryResponse {
         content: Some(content),
-        ..answer
+        ..response
     };
     EncodedResponse::from_result(
         content_as_utf8(reading.key(), reading.content()).map(with_text),
@@ -91,7 +92,10 @@ async fn response_with_content(
     )
 }
 
-async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<ServedVersion>, Failure> {
+async fn read_config(
+    call: &Call,
+    request: &ConfigQueryRequest<'_>,
+) -> Result<Option<ServedVersion>, Failure> {
     guard::authorize_request(call, request).await?;
     let key = config_name(&request.tenant, &request.group, &request.data_id).key()?;
     let tag = non_blank_value(request.tag.as_ref());
@@ -108,7 +112,7 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Se
     // The read is recorded before the config is fetched, so that a change in between causes a notification and does not
     // count as already read.
     let reports_late = listen::record_read(call, &key);
-    let reading = services.configs.read(&key, tag, &gray_rule_client(call));
+    let reading = services.configs.read(&key, tag, &gray_match_properties(call));
     if reports_late && let Some(reading) = &reading {
         listen::record_received_version(call, &key, reading);
     }
@@ -116,7 +120,7 @@ async fn read(call: &Call, request: &ConfigQueryRequest<'_>) -> Result<Option<Se
 }
 
 /// The client properties that gray rules match against.
-fn gray_rule_client(call: &Call) -> Client<'_> {
+fn gray_match_properties(call: &Call) -> Client<'_> {
     Client {
         ip: &call.client.setup.client_ip,
         tag: client_tag(call),
@@ -124,7 +128,7 @@ fn gray_rule_client(call: &Call) -> Client<'_> {
     }
 }
 
-/// The tag of the request, or that of the connection.
+/// The gray release tag of the request, or else of the connection.
 fn client_tag(call: &Call) -> Option<&str> {
     let tag = call.payload.header(TAG_HEADER);
     tag.or_else(|| call.client.setup.label(TAG_HEADER))
@@ -133,35 +137,35 @@ fn client_tag(call: &Call) -> Option<&str> {
 
 const TAG_HEADER: &str = "Vipserver-Tag";
 
-/// The response without the content.
+/// Builds a config query response without the config's content.
 fn response_without_content(reading: &ServedVersion) -> ConfigQueryResponse<'_> {
     match reading {
-        ServedVersion::Formal(entry) => stable_response(entry),
+        ServedVersion::Formal(entry) => stable_version_response(entry),
         ServedVersion::Matched(gray) => {
             let tag = match gray.rule.kind {
                 RuleKind::Tag => Some(&*gray.rule.expression),
                 RuleKind::Beta | RuleKind::Label | RuleKind::LabelTerms | RuleKind::Other(_) => None,
             };
-            gray_response(gray, tag)
+            gray_version_response(gray, tag)
         }
-        ServedVersion::Tag(gray, tag) => gray_response(gray, Some(tag)),
+        ServedVersion::Tag(gray, tag) => gray_version_response(gray, Some(tag)),
     }
 }
 
 /// Clients since 3.3 send the MD5 of their cached content. If it is current, the content is omitted from the response,
 /// and the client combines the remaining fields with its cached content.
-fn not_modified_response(answer: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
+fn not_modified_response(response: ConfigQueryResponse<'_>) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         content: None,
-        md5: answer.md5,
-        content_type: answer.content_type,
-        last_modified: answer.last_modified,
-        beta: answer.beta,
+        md5: response.md5,
+        content_type: response.content_type,
+        last_modified: response.last_modified,
+        beta: response.beta,
         ..ConfigQueryResponse::failure(code::NOT_MODIFIED, "not modified")
     }
 }
 
-fn stable_response(entry: &Entry) -> ConfigQueryResponse<'_> {
+fn stable_version_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     ConfigQueryResponse {
         md5: Some(md5_text(&entry.md5_hex)),
         content_type: Some(entry.attributes.kind.as_str().into()),
@@ -171,7 +175,7 @@ fn stable_response(entry: &Entry) -> ConfigQueryResponse<'_> {
     }
 }
 
-fn gray_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
+fn gray_version_response<'a>(gray: &'a Gray, tag: Option<&'a str>) -> ConfigQueryResponse<'a> {
     ConfigQueryResponse {
         md5: Some(md5_text(&gray.md5_hex)),
         content_type: Some(gray.attributes.kind.as_str().into()),
@@ -209,7 +213,7 @@ async fn publish<'a>(
         ..
     } = request;
     let more = |key: &str| addition_map.get(key).map(Cow::as_ref);
-    let new = NewConfig {
+    let new = PublishRequest {
         name: config_name(&tenant, &group, &data_id),
         content: (!content.is_empty()).then_some(content),
         tag: more("tag"),
@@ -253,7 +257,8 @@ async fn remove<'a>(
     Ok(ConfigRemoveResponse::ok())
 }
 
-/// A name as sent by the client. Over gRPC, missing and empty parts are equivalent.
+/// The config's namespace, group and Data ID as sent by the client. Over gRPC, missing and empty parts are
+/// equivalent.
 fn config_name<'a>(tenant: &'a str, group: &'a str, data_id: &'a str) -> RawConfigName<'a> {
     let part = |text: &'a str| (!text.is_empty()).then_some(text);
     RawConfigName {

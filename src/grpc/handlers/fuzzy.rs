@@ -21,7 +21,7 @@ use crate::grpc::dispatch::{Call, Failure, HandlerEntry, rows};
 use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::fuzzy::{FuzzyNotice, FuzzyPusher, FuzzyWatch, PatternWatchResult};
 use domain::access::VisibilityFilter;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
@@ -100,53 +100,57 @@ async fn watch<'a, K: FuzzyMessages, R: Response<'a>>(
     }
     let watched = services.watch_fuzzy(&watching.watch, asked.pattern, known, asked.initializing, visible);
     let (code, message) = match watched.await? {
-        PatternWatchResult::Whole => return Ok(R::ok()),
-        PatternWatchResult::Partly => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
+        PatternWatchResult::Complete => return Ok(R::ok()),
+        PatternWatchResult::Truncated => (TOO_MANY_MATCHES, K::TOO_MANY_MATCHES),
         PatternWatchResult::TooMany => (TOO_MANY_PATTERNS, "too many fuzzy watch patterns"),
     };
     Ok(R::failure(code, message))
 }
 
-/// Applies the client's current permissions to the names that it is notified of.
-pub(super) fn recheck_watch_permissions(client: &Client, rights: &ClientPermissions<'_>) -> PermissionReview {
-    let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, rights)
-        + recheck_watch_permissions_for_kind::<ServiceKey>(client, rights);
-    PermissionReview {
+/// Applies the client's current permissions to its fuzzy watch matches.
+pub(super) fn recheck_watch_permissions(
+    client: &Client,
+    permissions: &ClientPermissions<'_>,
+) -> PermissionRecheckCounts {
+    let partial = recheck_watch_permissions_for_kind::<ConfigKey>(client, permissions)
+        + recheck_watch_permissions_for_kind::<ServiceKey>(client, permissions);
+    PermissionRecheckCounts {
         withheld: partial,
-        ..PermissionReview::default()
+        ..PermissionRecheckCounts::default()
     }
 }
 
 fn recheck_watch_permissions_for_kind<K: FuzzyMessages>(
     client: &Client,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> usize {
     let watching = client.find_extension::<FuzzyWatchState<K>>();
     let is_partial = watching.is_some_and(|watching| {
         watching
             .watch
-            .recheck_permissions(|text| pattern_visibility_filter::<K>(text, rights))
+            .recheck_permissions(|text| pattern_visibility_filter::<K>(text, permissions))
     });
     usize::from(is_partial)
 }
 
-/// The matches of a pattern that the client may read.
+/// The filter that selects the matches of a fuzzy watch pattern that the client may read.
 fn pattern_visibility_filter<K: FuzzyMessages>(
     text: &str,
-    rights: &ClientPermissions<'_>,
+    permissions: &ClientPermissions<'_>,
 ) -> VisibilityFilter {
     let namespace = text.split(">>").next().unwrap_or_default();
-    // The same rule as in `guard::pattern`.
+    // The same rule as in `guard::check_pattern_access`.
     if !namespace.contains('*') {
-        return rights.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
+        return permissions.visibility_filter(K::KIND, NamespaceId::new(namespace).as_str());
     }
-    match rights.satisfies_requirement(&AccessRequirement::Administrator) {
-        true => VisibilityFilter::everything(),
-        false => VisibilityFilter::nothing(),
+    match permissions.has_permission(&AccessRequirement::Administrator) {
+        true => VisibilityFilter::allow_all(),
+        false => VisibilityFilter::deny_all(),
     }
 }
 
-/// Returns whether the client watches a config pattern, and a service pattern, for which it may read no match.
+/// Returns, for configs and for services, whether the client watches a pattern without permission to read any
+/// match.
 pub(super) fn has_forbidden_patterns(client: &Client, check: &mut PermissionCheck<'_>) -> (bool, bool) {
     (
         has_forbidden_pattern_of_kind::<ConfigKey>(client, check),
@@ -173,12 +177,12 @@ impl<K: FuzzyMessages> FuzzyWatchState<K> {
     /// if the client is unregistered.
     fn get_or_create(call: &Call) -> Option<Arc<FuzzyWatchState<K>>> {
         let client = &call.client;
-        client.extension(|| {
+        client.get_or_init_extension(|| {
             let watch = Arc::new(call.services().open_fuzzy_watch::<K>());
             let (alive, gone) = oneshot::channel::<Infallible>();
             let pusher = FuzzyStreamPusher(Arc::clone(client), PhantomData::<fn() -> K>);
             let (services, watched) = (Arc::clone(call.services()), Arc::clone(&watch));
-            call.tasks().spawn_while_running(async move {
+            call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     () = services.run_fuzzy_notifier(&watched, &pusher) => {

@@ -16,9 +16,9 @@ use domain::access::{self, Action, Resource};
 use domain::lock::{Kind, LockEdit, LockKey, LockOutcome, LockRequester, NAME_BYTES_MAX};
 use engine::shutdown::Shutdown;
 
-/// Duration of a lease whose `expiredTime` is negative.
+/// Duration of a lock lease whose `expiredTime` is negative.
 const LEASE_MS: u64 = 30_000;
-/// Maximum duration of a lease.
+/// Maximum duration of a lock lease.
 const LEASE_MS_MAX: u64 = 1_800_000;
 /// Maximum time to wait for a lock. Clients repeat their request after five minutes.
 const WAIT_MS_MAX: u64 = 3_600_000;
@@ -31,17 +31,17 @@ async fn handle_lock_operation<'a>(
     call: &'a Call,
     request: LockOperationRequest<'a>,
 ) -> Result<LockOperationResponse<'a>, Failure> {
-    let edit = parse_lock_edit(call, &request)?;
-    let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::Leave { .. });
+    let edit = parse_lock_operation(call, &request)?;
+    let is_renewal = matches!(edit, LockEdit::Renew { .. } | LockEdit::CancelWait { .. });
     // A connection's locks are released when it closes, unless their owner has an ID that outlives the connection.
-    let kept = call.client.extension(|| ConnectionLocks {
+    let kept = call.client.get_or_init_extension(|| ConnectionLocks {
         id: Arc::clone(&call.client.id),
         services: Arc::clone(call.services()),
-        tasks: call.tasks().clone(),
+        tasks: call.shutdown_signal().clone(),
     });
     kept.ok_or(Failure::unregistered())?;
-    let answer = call.services().locks.apply_edit(edit, &call.caller()).await?;
-    let lock_result = to_lock_result(answer);
+    let response = call.services().locks.apply_edit(edit, &call.caller()).await?;
+    let lock_result = to_lock_result(response);
     Ok(LockOperationResponse {
         result: lock_result.success,
         lock_result: (!is_renewal).then_some(lock_result),
@@ -49,9 +49,9 @@ async fn handle_lock_operation<'a>(
     })
 }
 
-fn to_lock_result(answer: LockOutcome) -> LockResult<'static> {
+fn to_lock_result(response: LockOutcome) -> LockResult<'static> {
     let number = |count: u32| i32::try_from(count).unwrap_or(i32::MAX);
-    match answer {
+    match response {
         LockOutcome::Held { count, token } => LockResult {
             success: true,
             reentrant_count: number(count),
@@ -72,16 +72,16 @@ fn to_lock_result(answer: LockOutcome) -> LockResult<'static> {
             success: true,
             ..LockResult::default()
         },
-        LockOutcome::Refused(refusal) => LockResult {
-            error_message: Some(refusal.to_string().into()),
+        LockOutcome::Refused(rejection) => LockResult {
+            error_message: Some(rejection.to_string().into()),
             ..LockResult::default()
         },
     }
 }
 
-fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<LockEdit, Failure> {
+fn parse_lock_operation(call: &Call, request: &LockOperationRequest<'_>) -> Result<LockEdit, Failure> {
     let asked = &request.instance;
-    let lock = key(asked)?;
+    let lock = parse_lock_key(asked)?;
     let connection = &*call.client.id;
     let owner = asked.owner.as_deref().filter(|owner| !owner.trim().is_empty());
     let owner: Box<str> = validate_lock_field("owner", owner.unwrap_or(connection))?.into();
@@ -97,27 +97,27 @@ fn parse_lock_edit(call: &Call, request: &LockOperationRequest<'_>) -> Result<Lo
                 .and_then(|ms| u64::try_from(ms).ok())
                 .unwrap_or(0)
                 .min(WAIT_MS_MAX),
-            asker: asker(),
+            requester: asker(),
             lock,
         },
         "RENEW" => LockEdit::Renew {
             lease_ms: lease_ms(asked)?,
-            asker: asker(),
+            requester: asker(),
             lock,
         },
         "RELEASE" => LockEdit::Release { lock, owner },
-        "CANCEL_WAIT" => LockEdit::Leave { lock, owner },
+        "CANCEL_WAIT" => LockEdit::CancelWait { lock, owner },
         other => {
-            return Err(invalid_lock_parameter(format!(
+            return Err(invalid_parameter_error(format!(
                 "lockOperationEnum {other} is not allowed for clients"
             )));
         }
     })
 }
 
-fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
+fn parse_lock_key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
     let kind = Kind::parse(&asked.lock_type)
-        .ok_or_else(|| invalid_lock_parameter(format!("unknown lockType {}", asked.lock_type)))?;
+        .ok_or_else(|| invalid_parameter_error(format!("unknown lockType {}", asked.lock_type)))?;
     Ok(LockKey {
         kind,
         name: validate_lock_field("key", &asked.key)?.into(),
@@ -126,7 +126,7 @@ fn key(asked: &LockInstance<'_>) -> Result<LockKey, Failure> {
 
 fn validate_lock_field<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure> {
     if text.trim().is_empty() || text.len() > NAME_BYTES_MAX || text.contains('\0') {
-        return Err(invalid_lock_parameter(format!(
+        return Err(invalid_parameter_error(format!(
             "the lock {what} must be 1 to {NAME_BYTES_MAX} bytes long"
         )));
     }
@@ -135,15 +135,15 @@ fn validate_lock_field<'a>(what: &str, text: &'a str) -> Result<&'a str, Failure
 
 fn lease_ms(asked: &LockInstance<'_>) -> Result<u64, Failure> {
     match asked.expired_time {
-        None => Err(invalid_lock_parameter("expiredTime is missing".to_owned())),
-        Some(0) => Err(invalid_lock_parameter("expiredTime must not be 0".to_owned())),
+        None => Err(invalid_parameter_error("expiredTime is missing".to_owned())),
+        Some(0) => Err(invalid_parameter_error("expiredTime must not be 0".to_owned())),
         Some(ms) => Ok(u64::try_from(ms).unwrap_or(LEASE_MS).min(LEASE_MS_MAX)),
     }
 }
 
 /// An invalid parameter, reported with `errorCode` 0 as by the Java server.
-fn invalid_lock_parameter(message: String) -> Failure {
-    Failure::Answer { code: 0, message }
+fn invalid_parameter_error(message: String) -> Failure {
+    Failure::Response { code: 0, message }
 }
 
 /// State of a connection that has used locks.
@@ -157,23 +157,23 @@ impl Drop for ConnectionLocks {
     fn drop(&mut self) {
         let (id, services) = (Arc::clone(&self.id), Arc::clone(&self.services));
         self.tasks
-            .spawn_while_running(async move { services.locks.release_connection(&id).await });
+            .spawn_until_shutdown(async move { services.locks.release_connection(&id).await });
     }
 }
 
 /// Notifies clients of this node when a lock they wait for becomes free. Never returns.
 pub(in crate::grpc) async fn notify_lock_waiters(gateway: Arc<Gateway>) {
     loop {
-        for (key, waiter) in gateway.services().locks.wait_for_offers().await {
+        for (key, waiter) in gateway.services().locks.wait_for_lock_handoffs().await {
             let Some(client) = gateway.connections.find(&waiter.connection) else {
                 continue;
             };
             let resource = Resource {
                 name: Some(&*key.name),
-                ..Resource::all(access::Kind::Lock, "")
+                ..Resource::all_in_namespace(access::Kind::Lock, "")
             };
-            if !ClientPermissions::for_client(gateway.access(), &client)
-                .satisfies_requirement(&AccessRequirement::Resource(resource, Action::Write))
+            if !ClientPermissions::for_client(gateway.access_control(), &client)
+                .has_permission(&AccessRequirement::Resource(resource, Action::Write))
             {
                 // The lock is offered to the next client if this one does not acquire it.
                 continue;

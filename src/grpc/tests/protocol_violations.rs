@@ -16,26 +16,27 @@ use crate::grpc::body::BODIES_BYTES_MAX;
 
 #[tokio::test(start_paused = true)]
 async fn request_checks_run_in_nacos_order() {
-    let port = TestGrpcPort::open();
-    let mut stranger = port.client().await;
-    // Before the registration: requests between nodes, unknown types, and requests that need a registration.
+    let port = TestGrpcServer::start();
+    let mut stranger = port.connect_client().await;
+    // Before the client registers, the server checks for inter-node requests, unknown types, and requests
+    // that need a registration.
     assert_eq!(
         stranger
             .call_with_type("DistroDataRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (502, 502)
     );
     assert_eq!(
         stranger
             .call_with_type("LockOperationRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (302, 302)
     );
-    assert_eq!(stranger.call_with_type("", b"{}").await.codes(), (302, 302));
+    assert_eq!(stranger.call_with_type("", b"{}").await.result_and_error_code(), (302, 302));
     assert_eq!(
-        stranger.send_raw(encode_grpc_frame(b"", false)).await.codes(),
+        stranger.send_raw(encode_grpc_frame(b"", false)).await.result_and_error_code(),
         (302, 302),
         "no metadata at all"
     );
@@ -43,10 +44,10 @@ async fn request_checks_run_in_nacos_order() {
         stranger
             .call_with_type("ConfigQueryRequest", b"no json")
             .await
-            .codes(),
+            .result_and_error_code(),
         (301, 301)
     );
-    // After the registration, the body is parsed.
+    // The request body is parsed only once the client has registered.
     let (mut client, _stream, _) = port.registered_client().await;
     for body in [
         &b""[..],
@@ -57,30 +58,30 @@ async fn request_checks_run_in_nacos_order() {
         b"{\"dataId\":{}}",
         b"\xff\xfe{}",
     ] {
-        let codes = client.call_with_type("ConfigQueryRequest", body).await.codes();
+        let codes = client.call_with_type("ConfigQueryRequest", body).await.result_and_error_code();
         assert_eq!(codes, (502, 502), "{body:?}");
     }
     assert_eq!(
-        client.call_with_type("ServerReloadRequest", b"{}").await.codes(),
+        client.call_with_type("ServerReloadRequest", b"{}").await.result_and_error_code(),
         (502, 502)
     );
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn unsupported_ai_request_is_rejected_with_expected_type() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     for (asked, answered) in [
         ("QueryPromptRequest", "QueryPromptResponse"),
         ("BatchAgentEndpointRequest", "AgentEndpointResponse"),
     ] {
-        let answer = client
+        let response = client
             .call_with_type(asked, br#"{"requestId":"7"}"#)
             .await
             .expect_response();
-        assert_eq!(answer.type_name(), answered);
-        let body = json(&answer);
+        assert_eq!(response.type_name(), answered);
+        let body = json(&response);
         assert_eq!(
             (&body["resultCode"], &body["errorCode"]),
             (&500.into(), &501.into())
@@ -91,7 +92,7 @@ async fn unsupported_ai_request_is_rejected_with_expected_type() {
 
 #[tokio::test(start_paused = true)]
 async fn failures_use_response_type_that_clients_expect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let mut tell = async |name: &'static str| {
         let request = ConfigRemoveRequest {
@@ -99,11 +100,11 @@ async fn failures_use_response_type_that_clients_expect() {
             data_id: name.into(),
             ..ConfigRemoveRequest::default()
         };
-        let answer = client.call(&request).await.expect_response();
-        let body = json(&answer);
+        let response = client.call(&request).await.expect_response();
+        let body = json(&response);
         assert_eq!(body["requestId"], "7");
         (
-            answer.type_name().to_owned(),
+            response.type_name().to_owned(),
             body["resultCode"].clone(),
             body["errorCode"].clone(),
         )
@@ -126,20 +127,20 @@ async fn failures_use_response_type_that_clients_expect() {
 
 #[tokio::test(start_paused = true)]
 async fn handler_panic_returns_error_and_next_request_succeeds() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let panics = ConfigQueryRequest {
         data_id: "x".into(),
         ..ConfigQueryRequest::default()
     };
-    assert_eq!(client.call(&panics).await.codes(), (500, 500));
+    assert_eq!(client.call(&panics).await.result_and_error_code(), (500, 500));
     assert_eq!(port.metrics.panics.load(Relaxed), 1);
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
 }
 
 #[tokio::test(start_paused = true)]
 async fn malformed_message_fails_only_its_request() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     assert_eq!(
         client.send_raw(Bytes::from_static(b"\x07garbage")).await.status(),
@@ -159,7 +160,7 @@ async fn malformed_message_fails_only_its_request() {
             .status(),
         "8"
     );
-    // A compressed message without an announced compression.
+    // A compressed message without a `grpc-encoding` header.
     assert_eq!(
         client.send_raw(encode_grpc_frame(b"x", true)).await.status(),
         "12"
@@ -180,20 +181,20 @@ async fn malformed_message_fails_only_its_request() {
             .status(),
         "1"
     );
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     assert_eq!(port.metrics.malformed.load(Relaxed), 5);
 }
 
 #[tokio::test(start_paused = true)]
 async fn gzip_is_accepted_if_declared() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
-    let plain = nacos::payload(&HealthCheckRequest::default());
+    let plain = nacos::encode_payload(&HealthCheckRequest::default());
     let mut encoder = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     encoder.write_all(&plain).unwrap();
     let frame = encode_grpc_frame(&encoder.finish().unwrap(), true);
     let gzip = [("grpc-encoding", "gzip")];
-    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.codes(), (200, 0));
+    assert_eq!(client.send_raw_with_headers(&gzip, frame).await.result_and_error_code(), (200, 0));
     let mut bomb = flate2::write::GzEncoder::new(Vec::new(), flate2::Compression::fast());
     bomb.write_all(&vec![0; 32 << 20]).unwrap();
     let frame = encode_grpc_frame(&bomb.finish().unwrap(), true);
@@ -202,25 +203,28 @@ async fn gzip_is_accepted_if_declared() {
 
 #[tokio::test(start_paused = true)]
 async fn ten_megabyte_messages_work_in_both_directions() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let large = ConfigRemoveRequest {
         tenant: "t".repeat(10_000_000).into(),
         ..ConfigRemoveRequest::default()
     };
-    assert_eq!(client.call(&large).await.codes(), (200, 0));
+    assert_eq!(client.call(&large).await.result_and_error_code(), (200, 0));
     let query = ConfigQueryRequest {
         data_id: "10000000".into(),
         ..ConfigQueryRequest::default()
     };
-    let answer = client.call(&query).await.expect_response();
-    assert_eq!(json(&answer)["content"].as_str().map(str::len), Some(10_000_000));
+    let response = client.call(&query).await.expect_response();
+    assert_eq!(
+        json(&response)["content"].as_str().map(str::len),
+        Some(10_000_000)
+    );
 }
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_times_out() {
-    let port = TestGrpcPort::open();
-    let mut client = port.client().await;
+    let port = TestGrpcServer::start();
+    let mut client = port.connect_client().await;
     let (response, mut body) = client.send_headers("/Request/request", &[]).await.unwrap();
     body.send_data(Bytes::from_static(b"\x00\x00\x00"), false)
         .unwrap();
@@ -234,9 +238,9 @@ async fn incomplete_request_times_out() {
 /// connections are not affected and no task leaks.
 #[tokio::test(start_paused = true)]
 async fn rapid_reset_does_not_affect_other_connections() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut other, _stream, _) = port.registered_client().await;
-    let mut client = port.client().await;
+    let mut client = port.connect_client().await;
     let frame = nacos::request_frame(&HealthCheckRequest::default(), &[], "");
     let mut sent = 0;
     for _ in 0..10_000 {
@@ -248,7 +252,7 @@ async fn rapid_reset_does_not_affect_other_connections() {
         drop(response);
         sent += 1;
         if sent % 100 == 0 {
-            assert_eq!(other.health_check().await.codes(), (200, 0));
+            assert_eq!(other.health_check().await.result_and_error_code(), (200, 0));
         }
     }
     drop(client);
@@ -259,7 +263,7 @@ async fn rapid_reset_does_not_affect_other_connections() {
 
 #[tokio::test(start_paused = true)]
 async fn non_http2_connection_is_closed() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let mut wire = port.open_connection();
     wire.write_all(b"GET / HTTP/1.1\r\nhost: x\r\n\r\n")
         .await
@@ -275,7 +279,7 @@ async fn non_http2_connection_is_closed() {
 
 #[tokio::test(start_paused = true)]
 async fn malformed_stream_messages_affect_only_their_stream() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, ours) = port.registered_client().await;
     stream.send_with_type("Unknown", b"{}").await;
     stream.send_with_type("Unknown", b"no json").await;
@@ -283,7 +287,7 @@ async fn malformed_stream_messages_affect_only_their_stream() {
         .send_raw(encode_grpc_frame(b"\xff\xff", false))
         .await
         .unwrap();
-    assert_eq!(client.health_check().await.codes(), (200, 0));
+    assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
     assert!(!ours.is_unregistered());
     // This message is longer than any valid one, so the rest of the stream cannot be read.
     stream
@@ -297,7 +301,7 @@ async fn malformed_stream_messages_affect_only_their_stream() {
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_request_bytes_are_limited_per_connection() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut greedy, _stream, _) = port.registered_client().await;
     let mut started = Vec::new();
     for _ in 0..40 {
@@ -323,20 +327,20 @@ async fn incomplete_request_bytes_are_limited_per_connection() {
         started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let mut refused = 0;
+    let mut rejected = 0;
     for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
         if let Ok(Ok(answer)) = answer {
             assert_eq!(answer.headers()["grpc-status"], "8");
-            refused += 1;
+            rejected += 1;
         }
     }
     assert!(
-        refused >= 8,
-        "40 MiB where there is room for 32: {refused} refused"
+        rejected >= 8,
+        "40 MiB where there is room for 32: {rejected} refused"
     );
     let (mut other, _stream, _) = port.registered_client().await;
-    assert_eq!(other.health_check().await.codes(), (200, 0));
+    assert_eq!(other.health_check().await.result_and_error_code(), (200, 0));
 }
 
 /// A `ConnectionSetupRequest` message, split into two halves.
@@ -348,10 +352,10 @@ fn split_setup_message(bytes: usize) -> (Bytes, Bytes) {
 
 #[tokio::test(start_paused = true)]
 async fn incomplete_stream_message_is_counted_and_times_out() {
-    let port = TestGrpcPort::open();
-    let whole_room = || port.gateway.bodies.try_reserve(BODIES_BYTES_MAX).is_some();
-    let mut client = port.client().await;
-    let mut stream = client.stream().await;
+    let port = TestGrpcServer::start();
+    let whole_room = || port.gateway.body_budget.try_reserve(BODIES_BYTES_MAX).is_some();
+    let mut client = port.connect_client().await;
+    let mut stream = client.open_stream().await;
     let started = Instant::now();
     let (first, second) = split_setup_message(1 << 19);
     // The message arrives slowly, but before the timeout.
@@ -363,7 +367,7 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
         tokio::time::sleep(Duration::from_millis(1)).await;
         assert!(whole_room(), "a message that is whole is not kept");
     }
-    // This time the message is not complete before the timeout, although single bytes keep arriving.
+    // Second case: the message is not complete before the timeout, although single bytes keep arriving.
     let waited = Instant::now();
     stream.send_raw(first).await.unwrap();
     for byte in 0..3 {
@@ -378,17 +382,17 @@ async fn incomplete_stream_message_is_counted_and_times_out() {
 
 #[tokio::test(start_paused = true)]
 async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut innocent, mut acknowledging, ours) = port.registered_client().await;
     let (mut other, mut large, theirs) = port.registered_client().await;
     let _all = port
         .gateway
-        .bodies
+        .body_budget
         .try_reserve(BODIES_BYTES_MAX)
         .expect("nobody has any");
     let (first, second) = split_setup_message(1 << 10);
     acknowledging.send_raw(first).await.unwrap();
-    assert_eq!(innocent.health_check().await.codes(), (200, 0));
+    assert_eq!(innocent.health_check().await.result_and_error_code(), (200, 0));
     acknowledging.send_raw(second).await.unwrap();
     large.send_raw(split_setup_message(64 << 10).0).await.unwrap();
     assert!(large.next().await.is_none());
@@ -398,7 +402,7 @@ async fn exhausted_budget_rejects_large_stream_messages_but_not_split_acks() {
 
 #[tokio::test(start_paused = true)]
 async fn declared_length_is_reserved_before_data_arrives() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, _stream, _) = port.registered_client().await;
     let mut started = Vec::new();
     for _ in 0..600 {
@@ -411,10 +415,10 @@ async fn declared_length_is_reserved_before_data_arrives() {
         started.push((response, body));
     }
     tokio::time::sleep(Duration::from_secs(1)).await;
-    let mut refused = 0;
+    let mut rejected = 0;
     for (response, _body) in started {
         let answer = tokio::time::timeout(Duration::from_millis(1), response).await;
-        refused += usize::from(answer.is_ok());
+        rejected += usize::from(answer.is_ok());
     }
-    assert_eq!(refused, 600 - 512, "64 KiB each, of 32 MiB");
+    assert_eq!(rejected, 600 - 512, "64 KiB each, of 32 MiB");
 }

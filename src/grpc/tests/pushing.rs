@@ -11,7 +11,7 @@ use crate::grpc::{self, PushError};
 
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
+async fn push_config_change(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
     let message = |id| ConfigChangeNotifyRequest {
         request_id: Some(id),
         data_id: data_id.into(),
@@ -24,36 +24,40 @@ async fn notify(client: &grpc::Client, data_id: &str) -> Result<(), PushError> {
 /// 200.
 #[tokio::test(start_paused = true)]
 async fn ack_is_matched_by_id_regardless_of_type() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
-    let (first, second, ()) = tokio::join!(notify(&ours, "a"), notify(&ours, "b"), async {
-        let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
-        assert_eq!(
-            (json(&a)["dataId"].as_str(), json(&b)["dataId"].as_str()),
-            (Some("a"), Some("b"))
-        );
-        assert!(json(&a)["headers"].is_object());
-        stream
-            .send_with_type(
-                "NotifySubscriberResponse",
-                br#"{"requestId":"999","resultCode":200}"#,
-            )
-            .await;
-        stream
-            .send_with_type("NotifySubscriberResponse", br#"{"resultCode":200}"#)
-            .await;
-        stream.acknowledge(&b, "NotifySubscriberResponse", 500).await;
-        stream.acknowledge(&a, "NotifySubscriberResponse", 200).await;
-    });
+    let (first, second, ()) = tokio::join!(
+        push_config_change(&ours, "a"),
+        push_config_change(&ours, "b"),
+        async {
+            let (a, b) = (stream.next().await.unwrap(), stream.next().await.unwrap());
+            assert_eq!(
+                (json(&a)["dataId"].as_str(), json(&b)["dataId"].as_str()),
+                (Some("a"), Some("b"))
+            );
+            assert!(json(&a)["headers"].is_object());
+            stream
+                .send_with_type(
+                    "NotifySubscriberResponse",
+                    br#"{"requestId":"999","resultCode":200}"#,
+                )
+                .await;
+            stream
+                .send_with_type("NotifySubscriberResponse", br#"{"resultCode":200}"#)
+                .await;
+            stream.acknowledge(&b, "NotifySubscriberResponse", 500).await;
+            stream.acknowledge(&a, "NotifySubscriberResponse", 200).await;
+        }
+    );
     assert_eq!(first, Ok(()));
     assert!(matches!(second, Err(PushError::Refused { code: 0, .. })));
 }
 
 #[tokio::test(start_paused = true)]
 async fn ack_without_result_fails_and_missing_ack_times_out() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
-    let (refused, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (rejected, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         let id = json(&push)["requestId"].as_str().unwrap().to_owned();
         stream
@@ -63,22 +67,26 @@ async fn ack_without_result_fails_and_missing_ack_times_out() {
             )
             .await;
     });
-    assert!(matches!(refused, Err(PushError::Refused { .. })));
+    assert!(matches!(rejected, Err(PushError::Refused { .. })));
     let started = Instant::now();
-    assert_eq!(notify(&ours, "b").await, Err(PushError::Late));
+    assert_eq!(push_config_change(&ours, "b").await, Err(PushError::TimedOut));
     assert_eq!(started.elapsed(), ACK_TIMEOUT);
     let push = stream.next().await.unwrap();
     stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     let pushes = &port.metrics.pushes;
-    assert_eq!((pushes.sent.load(Relaxed), pushes.late.load(Relaxed)), (2, 1));
+    assert_eq!(
+        (pushes.sent.load(Relaxed), pushes.timed_out.load(Relaxed)),
+        (2, 1)
+    );
 }
 
-/// In addition to the usual timeout, the client gets one second per 32 KiB after everything has been sent.
+/// In addition to the usual acknowledgement timeout, the client gets one second per 32 KiB after everything
+/// has been sent.
 #[tokio::test(start_paused = true)]
 async fn large_push_does_not_time_out_while_client_reads() {
     const LARGE_PUSH_BYTES: usize = 3 << 20;
     const SMALL_PUSH_BYTES: usize = 6 * (32 << 10);
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (mut client, mut stream, ours) = port.registered_client().await;
     let push = |bytes| {
         let message = |id| ConfigChangeNotifyRequest {
@@ -92,7 +100,7 @@ async fn large_push_does_not_time_out_while_client_reads() {
         // The client's window is smaller than the push, so most of it cannot be sent yet.
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         let push = stream.next().await.unwrap();
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         tokio::time::sleep(5 * ACK_TIMEOUT).await;
         stream.acknowledge(&push, "NotifySubscriberResponse", 200).await;
     });
@@ -102,28 +110,28 @@ async fn large_push_does_not_time_out_while_client_reads() {
         assert!(stream.next().await.is_some());
         Instant::now()
     });
-    assert_eq!(late, Err(PushError::Late));
+    assert_eq!(late, Err(PushError::TimedOut));
     assert_eq!(sent.elapsed(), ACK_TIMEOUT + Duration::from_secs(6));
     assert_eq!(port.metrics.pushes.sent.load(Relaxed), 2);
 }
 
 #[tokio::test(start_paused = true)]
 async fn pending_push_fails_on_disconnect() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (client, mut stream, ours) = port.registered_client().await;
-    let (gone, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (gone, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         assert!(stream.next().await.is_some());
         client.driver.abort();
     });
-    assert_eq!(gone, Err(PushError::Gone));
-    assert_eq!(notify(&ours, "a").await, Err(PushError::Gone));
+    assert_eq!(gone, Err(PushError::Disconnected));
+    assert_eq!(push_config_change(&ours, "a").await, Err(PushError::Disconnected));
 }
 
 /// One client never reads from its socket. It receives fewer and fewer messages, uses bounded memory, delays no other
 /// client, and is eventually disconnected.
 #[tokio::test(start_paused = true)]
-async fn stalled_client_delays_no_other() {
-    let port = TestGrpcPort::open();
+async fn stalled_client_does_not_delay_other_clients() {
+    let port = TestGrpcServer::start();
     let (stuck_client, _stuck_stream, stuck) = port.registered_client().await;
     let (_client, mut stream, ours) = port.registered_client().await;
     // The client's connection is no longer polled, so received bytes stay unread.
@@ -146,9 +154,9 @@ async fn stalled_client_delays_no_other() {
     let (mut mute_stream, mute) = tokio::select! {
         registered = async {
             let id = client.server_check().await;
-            let mut stream = client.stream().await;
+            let mut stream = client.open_stream().await;
             stream.send(&setup_request()).await;
-            assert_eq!(client.health_check().await.codes(), (200, 0));
+            assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
             (stream, port.gateway.connections().find(&id).unwrap())
         } => registered,
         ended = &mut connection => panic!("{ended:?}"),
@@ -172,7 +180,7 @@ async fn stalled_client_delays_no_other() {
     );
     // Other clients are not affected.
     let started = Instant::now();
-    let (pushed, ()) = tokio::join!(notify(&ours, "a"), async {
+    let (pushed, ()) = tokio::join!(push_config_change(&ours, "a"), async {
         let push = stream.next().await.unwrap();
         stream.acknowledge(&push, "ConfigChangeNotifyResponse", 200).await;
     });
@@ -189,7 +197,7 @@ async fn stalled_client_delays_no_other() {
 /// The stream's window is small, but the socket has free space. Messages that do not fit are queued and sent in order.
 #[tokio::test(start_paused = true)]
 async fn small_window_delays_pushes_and_preserves_order() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let mut builder = h2::client::Builder::new();
     builder.initial_window_size(1_000);
     let client = Client::from_builder(builder, port.open_connection()).await;
@@ -221,7 +229,7 @@ async fn small_window_delays_pushes_and_preserves_order() {
 /// A push of ten megabytes reaches a client with a small window if no other message is waiting.
 #[tokio::test(start_paused = true)]
 async fn maximum_size_push_is_delivered() {
-    let port = TestGrpcPort::open();
+    let port = TestGrpcServer::start();
     let (_client, mut stream, ours) = port.registered_client().await;
     let long = "d".repeat(10_000_000);
     let pushed = ours.push_unacknowledged(|id| ConfigChangeNotifyRequest {

@@ -1,4 +1,4 @@
-//! A gateway without services, with handlers defined by the tests.
+//! A gRPC test server without the service layer, with handlers defined by the tests.
 
 use std::net::SocketAddr;
 use std::sync::Arc;
@@ -19,35 +19,35 @@ pub(super) use ::support::grpc_client::{
 };
 use engine::error::Error;
 use engine::listener::ConnectionStreamKind;
-use engine::listener::{Limits, Listener, Server};
-use engine::metrics::Grpc;
+use engine::listener::{Limits, Listener, ListenerState};
+use engine::metrics::GrpcMetrics;
 use engine::shutdown::Shutdown;
 use engine::tls::Tls;
 
 /// Maximum number of bytes in transit in either direction, corresponding to socket buffers.
 const SOCKET_BYTES: usize = 64 << 10;
 
-/// The gRPC port of a node without services.
-pub(super) struct TestGrpcPort {
+/// A gRPC test server without the service layer.
+pub(super) struct TestGrpcServer {
     pub gateway: Arc<Gateway>,
-    pub metrics: Arc<Grpc>,
-    server: Arc<Server>,
+    pub metrics: Arc<GrpcMetrics>,
+    server: Arc<ListenerState>,
     pub clients: Shutdown,
     pub network: Shutdown,
 }
 
-impl TestGrpcPort {
-    /// A node that has loaded its data.
-    pub(super) fn open() -> TestGrpcPort {
-        let port = TestGrpcPort::loading();
-        port.gateway.readiness.set_current();
+impl TestGrpcServer {
+    /// Starts a test server that is ready to serve clients.
+    pub(super) fn start() -> TestGrpcServer {
+        let port = TestGrpcServer::start_unready();
+        port.gateway.readiness.set_up_to_date();
         port
     }
 
-    /// A node that has not loaded its data yet.
-    pub(super) fn loading() -> TestGrpcPort {
+    /// Starts a test server that behaves like a node that has not loaded its data yet.
+    pub(super) fn start_unready() -> TestGrpcServer {
         let (clients, network) = (Shutdown::new(), Shutdown::new());
-        let metrics = Arc::new(Grpc::new(ROWS.iter().map(|row| row.name)));
+        let metrics = Arc::new(GrpcMetrics::new(ROWS.iter().map(|row| row.name)));
         let gateway = Gateway::from_parts(
             None,
             HandlerTable::new(ROWS.iter()),
@@ -56,7 +56,7 @@ impl TestGrpcPort {
             clients.clone(),
         );
         let local = ([127, 0, 0, 1], 9848).into();
-        let server = Server::new(
+        let server = ListenerState::new(
             None,
             gateway.clone(),
             Limits::default(),
@@ -67,7 +67,7 @@ impl TestGrpcPort {
         );
         let server = Arc::new(server);
         drop(network.spawn(server.clone().forward_stop_signals()));
-        TestGrpcPort {
+        TestGrpcServer {
             gateway,
             metrics,
             server,
@@ -76,9 +76,9 @@ impl TestGrpcPort {
         }
     }
 
-    /// A node that has loaded its data, listening on a real socket.
-    pub(super) fn on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcPort, SocketAddr) {
-        let port = TestGrpcPort::open();
+    /// Starts a ready test server that listens on a real socket.
+    pub(super) fn start_on_socket(tls: Option<Arc<Tls>>) -> (TestGrpcServer, SocketAddr) {
+        let port = TestGrpcServer::start();
         let listener = Listener::bind(([127, 0, 0, 1], 0).into(), Limits::default()).expect("a free port");
         let address = listener.local_address();
         listener.with_tls(tls).serve(
@@ -102,31 +102,34 @@ impl TestGrpcPort {
         theirs
     }
 
-    pub(super) async fn client(&self) -> Client {
+    pub(super) async fn connect_client(&self) -> Client {
         Client::from_stream(self.open_connection()).await
     }
 
     /// A registered client, with the server's view of it.
     pub(super) async fn registered_client(&self) -> (Client, Stream, Arc<crate::grpc::Client>) {
-        let (client, stream, id) = self.client().await.register_connection().await;
+        let (client, stream, id) = self.connect_client().await.register_connection().await;
         let ours = self.gateway.connections().find(&id).expect("it is registered");
         (client, stream, ours)
     }
 }
 
 const ROWS: &[HandlerEntry] = rows! {
-    HealthCheckRequest => HealthCheckResponse: health;
-    ConfigQueryRequest => ConfigQueryResponse: query;
-    ConfigPublishRequest => ConfigPublishResponse: publish;
-    ConfigRemoveRequest => ConfigRemoveResponse: remove;
+    HealthCheckRequest => HealthCheckResponse: handle_health_check;
+    ConfigQueryRequest => ConfigQueryResponse: stub_query_handler;
+    ConfigPublishRequest => ConfigPublishResponse: slow_publish_handler;
+    ConfigRemoveRequest => ConfigRemoveResponse: failing_remove_handler;
 };
 
-async fn health<'a>(_: &Call, _: HealthCheckRequest<'_>) -> Result<HealthCheckResponse<'a>, Failure> {
+async fn handle_health_check<'a>(
+    _: &Call,
+    _: HealthCheckRequest<'_>,
+) -> Result<HealthCheckResponse<'a>, Failure> {
     Ok(HealthCheckResponse::ok())
 }
 
 /// Returns as many bytes as the Data ID specifies. Panics if the Data ID is not a number.
-async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
+async fn stub_query_handler<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<ConfigQueryResponse<'a>, Failure> {
     let bytes = request.data_id.parse().expect("a panic on purpose");
     Ok(ConfigQueryResponse {
         content: Some("x".repeat(bytes).into()),
@@ -135,13 +138,13 @@ async fn query<'a>(_: &'a Call, request: ConfigQueryRequest<'a>) -> Result<Confi
 }
 
 /// A publish handler that takes one second.
-async fn publish<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
+async fn slow_publish_handler<'a>(_: &'a Call, _: ConfigPublishRequest<'a>) -> Result<ConfigPublishResponse<'a>, Failure> {
     tokio::time::sleep(Duration::from_secs(1)).await;
     Ok(ConfigPublishResponse::ok())
 }
 
 /// A remove handler that fails in the way that the Data ID specifies.
-async fn remove<'a>(
+async fn failing_remove_handler<'a>(
     _: &'a Call,
     request: ConfigRemoveRequest<'a>,
 ) -> Result<ConfigRemoveResponse<'a>, Failure> {

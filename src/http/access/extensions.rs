@@ -16,10 +16,10 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/access/observed"  Users Nothing V3 list_unauthorized_requests;
-    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 logins;
+    Get    "/v3/console/rnacos/access/logins"    Users Nothing V3 list_logins;
     Get    "/v3/console/rnacos/access/required"  Users Nothing V3 get_auth_required;
     Put    "/v3/console/rnacos/access/required"  Users Leader  V3 set_auth_required;
-    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 tokens;
+    Get    "/v3/console/rnacos/access/tokens"    Users Nothing V3 list_tokens;
     Post   "/v3/console/rnacos/access/tokens"    Users Leader  V3 create_token;
     Delete "/v3/console/rnacos/access/tokens"    Users Leader  V3 revoke_token;
     Get    "/v3/console/rnacos/access/effective" Users Nothing V3 effective_permissions;
@@ -38,19 +38,19 @@ fn list_unauthorized_requests(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_async(async move {
         Ok(services
             .access
-            .cluster_wide(&services.cluster.others)
+            .cluster_wide(&services.cluster.peers)
             .cluster_unauthorized_requests()
             .await)
     })
 }
 
 /// Successful and failed logins on all nodes.
-fn logins(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_logins(call: Call<'_>) -> Result<HandlerOutput> {
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         Ok(services
             .access
-            .cluster_wide(&services.cluster.others)
+            .cluster_wide(&services.cluster.peers)
             .cluster_logins()
             .await)
     })
@@ -62,7 +62,8 @@ fn logins(call: Call<'_>) -> Result<HandlerOutput> {
 #[serde(rename_all = "camelCase")]
 pub(super) struct AuthRequirementJson {
     required: bool,
-    /// Whether the settings of this node determine the value.
+    /// Whether this node's environment sets the authentication requirement, overriding the cluster-wide
+    /// switch.
     set_by_environment: bool,
 }
 
@@ -100,28 +101,28 @@ fn set_auth_required(call: Call<'_>) -> Result<HandlerOutput> {
         if wanted && !force {
             let observed = services
                 .access
-                .cluster_wide(&services.cluster.others)
+                .cluster_wide(&services.cluster.peers)
                 .cluster_unauthorized_requests()
                 .await;
             let since = clock::wall_ms() - OBSERVATION_WINDOW_MS;
-            let refused = observed
+            let rejected = observed
                 .requests
                 .iter()
                 .filter(|row| row.last_ms >= since)
                 .count();
-            if refused > 0 {
+            if rejected > 0 {
                 return Err(Error::Invalid(format!(
-                    "requests from the last 6 hours would have been rejected (distinct kinds: {refused}); see \
+                    "requests from the last 6 hours would have been rejected (distinct kinds: {rejected}); see \
                      /v3/console/rnacos/access/observed, or set force=true"
                 )));
             }
         }
-        services.access.accounts.require_logins(wanted, &caller).await?;
+        services.access.accounts.set_auth_required(wanted, &caller).await?;
         Ok(AuthSwitchJson { required: wanted })
     })
 }
 
-fn tokens(call: Call<'_>) -> Result<HandlerOutput> {
+fn list_tokens(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply(call.services.access.accounts.api_tokens())
 }
 
@@ -158,7 +159,7 @@ fn create_token(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn revoke_token(call: Call<'_>) -> Result<HandlerOutput> {
     let name = call.params.required("name")?.to_owned();
-    super::run_access_change(call, "delete token ok!", move |services, caller| async move {
+    super::await_change_and_reply(call, "delete token ok!", move |services, caller| async move {
         services.access.accounts.revoke_api_token(&name, &caller).await
     })
 }

@@ -4,13 +4,13 @@ use serde_json::Value;
 
 use super::request::twins;
 use super::request::{
-    OK, apply_change, namespace, non_blank_param, pattern, required_param, visibility_filter,
+    OK, apply_change, name_pattern, non_blank_param, requested_namespace, required_param, visibility_filter,
 };
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::ai::{self, McpClientKind, McpRelease, McpReleaseMode};
-use domain::ai::mcp::{self, Summary};
+use domain::ai::mcp::{self, McpServerSummary};
 use domain::model::NamespaceId;
 use engine::error::{Error, Result};
 
@@ -33,9 +33,9 @@ pub(super) static CLIENT_ROWS: &[Route] = rows! {
     Post "/v3/client/ai/mcp" Checked Leader V3 release;
 };
 
-/// Namespace and name of the server in the request. A server can also be identified by its ID.
+/// Namespace and name of the MCP server in the request. A server can also be identified by its ID.
 pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)> {
-    let namespace = namespace(call)?;
+    let namespace = requested_namespace(call)?;
     let name = match (
         non_blank_param(&call.params, "mcpName"),
         non_blank_param(&call.params, "mcpId"),
@@ -54,14 +54,14 @@ pub(super) fn requested_server(call: &Call<'_>) -> Result<(NamespaceId, String)>
 }
 
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for_audience(&call, McpClientKind::Clients)
+    get_for_client_kind(&call, McpClientKind::Clients)
 }
 
 fn get_for_operators(call: Call<'_>) -> Result<HandlerOutput> {
-    get_for_audience(&call, McpClientKind::Operators)
+    get_for_client_kind(&call, McpClientKind::Operators)
 }
 
-fn get_for_audience(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
+fn get_for_client_kind(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerOutput> {
     let ((namespace, name), version) = (requested_server(call)?, non_blank_param(&call.params, "version"));
     let servers = &call.services.ai.mcp;
     let found = servers.server_json(&namespace, &name, version, audience, &call.caller())?;
@@ -74,9 +74,9 @@ fn get_for_audience(call: &Call<'_>, audience: McpClientKind) -> Result<HandlerO
 }
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
-    let (namespace, page) = (namespace(&call)?, page_v3(&call.params)?);
+    let (namespace, page) = (requested_namespace(&call)?, parse_page_v3(&call.params)?);
     let (pattern, visible) = (
-        pattern(&call.params, "mcpName")?,
+        name_pattern(&call.params, "mcpName")?,
         visibility_filter(&call, &namespace)?,
     );
     call.reply_with_list(move |services, list| {
@@ -85,7 +85,7 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Parses a version from the form. Complex fields are JSON strings.
+/// Parses an MCP server version from the form. Complex fields are JSON strings.
 pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     let params = &call.params;
     let server = ai::parse_json_object(
@@ -95,7 +95,7 @@ pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     let raw =
         |name| non_blank_param(params, name).map_or(Ok(None), |json| ai::parse_raw_json_object(name, json));
     Ok(McpRelease {
-        namespace: namespace(call)?,
+        namespace: requested_namespace(call)?,
         server,
         tools: raw("toolSpecification")?,
         resources: raw("resourceSpecification")?,
@@ -106,16 +106,16 @@ pub(super) fn parse_specification(call: &Call<'_>) -> Result<McpRelease> {
     })
 }
 
-/// Requires an endpoint for the server, unless clients run it locally.
+/// Requires an endpoint for the MCP server, unless clients run it locally.
 fn require_endpoint(release: McpRelease) -> Result<McpRelease> {
-    if release.endpoint.is_none() && !mcp::is_local(&release.server) {
+    if release.endpoint.is_none() && !mcp::is_local_process_server(&release.server) {
         return Err(Error::missing_parameter("endpointSpecification"));
     }
     Ok(release)
 }
 
-/// Releases a version and responds with the ID of the server.
-fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
+/// Releases an MCP server version and responds with the ID of the server.
+fn release_version(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerOutput> {
     apply_change(call, |services, caller| async move {
         let (mut stored, released) = services.ai.mcp.release(&new, how, &caller).await?;
         Ok((stored.remove("id"), released))
@@ -123,7 +123,7 @@ fn put(call: &Call<'_>, new: McpRelease, how: McpReleaseMode) -> Result<HandlerO
 }
 
 fn create(call: Call<'_>) -> Result<HandlerOutput> {
-    put(
+    release_version(
         &call,
         require_endpoint(parse_specification(&call)?)?,
         McpReleaseMode::Server,
@@ -132,10 +132,10 @@ fn create(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let how = match call.params.flag("createDraft")? {
-        Some(true) => McpReleaseMode::Draft { is_there: false },
+        Some(true) => McpReleaseMode::Draft { must_exist: false },
         _ => McpReleaseMode::Version,
     };
-    put(&call, parse_specification(&call)?, how)
+    release_version(&call, parse_specification(&call)?, how)
 }
 
 fn update(call: Call<'_>) -> Result<HandlerOutput> {
@@ -153,7 +153,7 @@ fn update(call: Call<'_>) -> Result<HandlerOutput> {
 fn delete(call: Call<'_>) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(&call)?;
     let version = non_blank_param(&call.params, "version").map(str::to_owned);
-    let chosen = move |summary: &Summary| match &version {
+    let chosen = move |summary: &McpServerSummary| match &version {
         Some(version) => Ok(vec![version.clone()]),
         None => Ok(summary
             .version_states()
@@ -173,25 +173,25 @@ fn set_status(call: Call<'_>) -> Result<HandlerOutput> {
         .params
         .flag("enabled")?
         .ok_or(Error::missing_parameter("enabled"))?;
-    set_shared_field(&call, mcp::ENABLED_FIELD, move |_| Ok(enabled.into()))
+    set_field_on_all_versions(&call, mcp::ENABLED_FIELD, move |_| Ok(enabled.into()))
 }
 
 fn set_scope(call: Call<'_>) -> Result<HandlerOutput> {
-    let is_public = super::lifecycle::is_public(required_param(&call.params, "scope")?)?;
-    set_shared_field(&call, "scope", move |_| {
+    let is_public = super::lifecycle::is_public_scope(required_param(&call.params, "scope")?)?;
+    set_field_on_all_versions(&call, "scope", move |_| {
         Ok(if is_public { "PUBLIC" } else { "PRIVATE" }.into())
     })
 }
 
-/// Sets a field that all versions of a server have in common.
-pub(super) fn set_shared_field(
+/// Sets a field that all versions of an MCP server have in common.
+pub(super) fn set_field_on_all_versions(
     call: &Call<'_>,
     field: &'static str,
-    value: impl Fn(&Summary) -> Result<Value> + Send + Sync + 'static,
+    value: impl Fn(&McpServerSummary) -> Result<Value> + Send + Sync + 'static,
 ) -> Result<HandlerOutput> {
     let (namespace, name) = requested_server(call)?;
     apply_change(call, |services, caller| async move {
-        let set = |summary: &mut Summary, _: &str| {
+        let set = |summary: &mut McpServerSummary, _: &str| {
             let value = value(summary)?;
             summary.0.insert(field.to_owned(), value);
             Ok(OK)

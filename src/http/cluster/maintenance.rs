@@ -20,8 +20,8 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/admin/core/ops/log"           OperatorWrite Nothing V3       set_core_log_level;
     Put    "/v3/admin/cs/ops/log"             OperatorWrite Nothing V3       set_config_log_level;
     Put    "/v3/admin/ns/ops/log"             OperatorWrite Nothing V3       set_naming_log_level;
-    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_v1;
-    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload;
+    Post   "/v1/cs/ops/localCache"            OperatorWrite Nothing V1Config reload_cache_v1;
+    Post   "/v3/admin/cs/ops/localCache"      OperatorWrite Nothing V3       reload_cache;
     Post   "/v1/core/ops/raft"                OperatorWrite Nothing V1Core   run_raft_command;
     Post   "/v2/core/ops/raft"                OperatorWrite Nothing V2Core   run_raft_command;
     Post   "/v3/admin/core/ops/raft"          OperatorWrite Nothing V3       run_raft_command;
@@ -30,20 +30,20 @@ pub(super) static ROWS: &[Route] = rows! {
     Put    "/v3/admin/core/cluster/lookup"    OperatorWrite Nothing V3       switch_member_lookup;
     Put    "/v2/core/cluster/node/list"       OperatorWrite Nothing V2       update_nodes;
     Put    "/v3/admin/core/cluster/node/list" OperatorWrite Nothing V3       update_nodes;
-    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       leave;
-    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       leave;
+    Post   "/v1/core/cluster/server/leave"    OperatorWrite Nothing V1       reject_leave_request;
+    Delete "/v2/core/cluster/nodes"           OperatorWrite Nothing V2       reject_leave_request;
     Post   "/v1/core/cluster/report"          OperatorWrite Nothing V1       receive_node_report;
 };
 
 /// Sets a log level from `logName` and `logLevel`, given as parameters or in a JSON body.
-fn set_level(call: &Call<'_>) -> Result<(String, String)> {
+fn apply_log_level(call: &Call<'_>) -> Result<(String, String)> {
     #[derive(Deserialize)]
     #[serde(rename_all = "camelCase")]
-    struct LevelJson {
+    struct LogLevelJson {
         log_name: Option<String>,
         log_level: Option<String>,
     }
-    let json: Option<LevelJson> = serde_json::from_slice(&call.request.body).ok();
+    let json: Option<LogLevelJson> = serde_json::from_slice(&call.request.body).ok();
     let (name, level) = json.map_or((None, None), |json| (json.log_name, json.log_level));
     let given = |name| call.params.get(name).map(str::to_owned);
     let name = given("logName")
@@ -57,7 +57,7 @@ fn set_level(call: &Call<'_>) -> Result<(String, String)> {
 }
 
 fn set_log_level_v1(call: Call<'_>) -> Result<HandlerOutput> {
-    set_level(&call)?;
+    apply_log_level(&call)?;
     // Nacos responds with the text `200`.
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
@@ -69,7 +69,7 @@ fn missing_parameter_error(what: &'static str) -> Error {
 
 fn set_core_log_level(call: Call<'_>) -> Result<HandlerOutput> {
     let is_v3 = call.route.dialect == Dialect::V3;
-    set_level(&call).map_err(|error| match error {
+    apply_log_level(&call).map_err(|error| match error {
         Error::Missing { name: "logName", .. } if is_v3 => missing_parameter_error("Log name"),
         Error::Missing { name: "logLevel", .. } if is_v3 => missing_parameter_error("Log level"),
         error => error,
@@ -78,39 +78,39 @@ fn set_core_log_level(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn set_config_log_level(call: Call<'_>) -> Result<HandlerOutput> {
-    let (name, level) = set_level(&call)?;
+    let (name, level) = apply_log_level(&call)?;
     call.reply_success(format!(
         "Log level updated successfully! Module: {name}, Log Level: {level}"
     ))
 }
 
 fn set_naming_log_level(call: Call<'_>) -> Result<HandlerOutput> {
-    set_level(&call)?;
+    apply_log_level(&call)?;
     call.reply_success("ok")
 }
 
 /// Nacos reloads its cache from the database on this route. This server has a single store, so there is nothing to do.
-fn reload(call: Call<'_>) -> Result<HandlerOutput> {
+fn reload_cache(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_success("Local cache updated from store successfully!")
 }
 
-fn reload_v1(_call: Call<'_>) -> Result<HandlerOutput> {
+fn reload_cache_v1(_call: Call<'_>) -> Result<HandlerOutput> {
     Ok(HandlerOutput::Ready(reply::text("200")))
 }
 
-/// An error response with status 200, the format of these errors in v1 and v2.
+/// Builds an error response with HTTP status 200, as the maintenance routes of API v1 and v2 do.
 fn error_with_status_200(code: i32, message: &str) -> HandlerOutput {
     HandlerOutput::Ready(with_result_code(StatusCode::OK, code, message, ()))
 }
 
 #[derive(Deserialize)]
-struct RaftJson {
+struct RaftCommandJson {
     command: String,
     #[serde(default)]
     value: String,
 }
 
-/// Checks that command and value are present. API v3 names the missing one.
+/// Checks that the parameters `command` and `value` are present. API v3 names the missing one.
 fn check_raft_params(call: &Call<'_>) -> Result<()> {
     let body: serde_json::Value = serde_json::from_slice(&call.request.body).unwrap_or_default();
     let is_given = |name: &str| {
@@ -127,12 +127,12 @@ fn check_raft_params(call: &Call<'_>) -> Result<()> {
 }
 
 /// The command in a request: `transferLeader` with the address of a member.
-fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
+fn parse_raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> {
     // The maintainer client of Nacos sends a form instead of JSON.
     let (command, value) = match (call.params.get("command"), call.params.get("value")) {
         (Some(command), Some(value)) => (command.to_owned(), value.to_owned()),
         _ => {
-            let body: std::result::Result<RaftJson, _> = serde_json::from_slice(&call.request.body);
+            let body: std::result::Result<RaftCommandJson, _> = serde_json::from_slice(&call.request.body);
             let body = body.map_err(|error| {
                 Error::Invalid(format!("the request body is not a valid command: {error}"))
             })?;
@@ -143,7 +143,7 @@ fn raft_command(call: &Call<'_>) -> Result<std::result::Result<String, String>> 
         "transferLeader" => Ok(value),
         other => Err(format!(
             "Not support command : {}",
-            crate::api_code::quoted(other)
+            crate::api_code::truncate_input(other)
         )),
     })
 }
@@ -153,7 +153,7 @@ fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
     if is_v3 {
         check_raft_params(&call)?;
     }
-    let address = match raft_command(&call)? {
+    let address = match parse_raft_command(&call)? {
         Ok(address) => address,
         Err(reason) if is_v3 => return Err(Error::Invalid(reason)),
         Err(reason) => return Ok(error_with_status_200(500, &reason)),
@@ -165,8 +165,9 @@ fn run_raft_command(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// The membership is part of the log and cannot be changed by a file or an address server.
-fn membership_change_unsupported() -> Error {
+/// The error for a membership change. Membership is stored in the Raft log, so a file or an address server
+/// cannot change it.
+fn unsupported_membership_error() -> Error {
     Error::Invalid(
         "cluster membership is stored in the Raft log: to change it, run `rnacos cluster` on the host of a node"
             .to_owned(),
@@ -179,7 +180,7 @@ fn switch_member_lookup(call: Call<'_>) -> Result<HandlerOutput> {
         name: "type",
         kind: "",
     })?;
-    Err(membership_change_unsupported())
+    Err(unsupported_membership_error())
 }
 
 fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
@@ -190,12 +191,12 @@ fn update_nodes(call: Call<'_>) -> Result<HandlerOutput> {
             kind: "",
         });
     }
-    Err(membership_change_unsupported())
+    Err(unsupported_membership_error())
 }
 
 /// Rejects a request to remove members, as Nacos does.
-fn leave(call: Call<'_>) -> Result<HandlerOutput> {
-    let verb = match call.route.verb.as_str() {
+fn reject_leave_request(call: Call<'_>) -> Result<HandlerOutput> {
+    let verb = match call.route.method.as_str() {
         "POST" => String::new(),
         verb => format!("{verb} "),
     };

@@ -11,10 +11,10 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
+use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use crate::service::release::Release;
 use domain::config::batch::StepPrecondition;
-use domain::config::{VersionSelector, label_terms};
+use domain::config::{VersionSelector, label_expression};
 use domain::model::{ConfigKey, Md5};
 use engine::error::{Error, Result};
 
@@ -24,7 +24,7 @@ pub(super) static ROWS: &[Route] = rows! {
     Post "/v3/console/cs/config/batch" Checked Leader  V3 change_atomically;
 };
 
-/// One change, with the same field names as a publish request.
+/// One config change in an atomic batch, with the same field names as a publish request.
 #[derive(Debug, Default, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase", default)]
@@ -69,8 +69,8 @@ impl ChangeJson {
 
     fn md5_precondition(&self) -> Result<StepPrecondition> {
         Ok(match self.md5.as_deref().map(str::trim) {
-            None => StepPrecondition::Anything,
-            Some("") => StepPrecondition::Nothing,
+            None => StepPrecondition::Any,
+            Some("") => StepPrecondition::Absent,
             Some(text) => {
                 let md5 = Md5::from_hex(text);
                 StepPrecondition::Content(
@@ -80,7 +80,7 @@ impl ChangeJson {
         })
     }
 
-    fn gray(&self) -> Result<Option<NewGray<'_>>> {
+    fn gray_version(&self) -> Result<Option<NewGrayVersion<'_>>> {
         let Some(name) = self.gray_name.as_deref().filter(|name| !name.is_empty()) else {
             return Ok(None);
         };
@@ -92,10 +92,10 @@ impl ChangeJson {
         if self.content.is_some() && kind.is_empty() {
             return Err(Error::missing_parameter("grayType"));
         }
-        Ok(Some(NewGray {
+        Ok(Some(NewGrayVersion {
             name,
             kind,
-            version: label_terms::required_format_version(expression),
+            version: label_expression::required_format_version(expression),
             expression,
             priority: self.gray_priority,
         }))
@@ -109,18 +109,18 @@ impl ChangeJson {
         namespace: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (expected, gray) = (self.md5_precondition()?, self.gray()?);
+        let (expected, gray) = (self.md5_precondition()?, self.gray_version()?);
         let Some(content) = &self.content else {
             if let Some(name) = self.unknown.keys().find(|name| is_misspelled_content_field(name)) {
-                return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
+                return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
             }
             let variant = gray.map(|gray| gray.name.to_owned());
             let mut removal = configs.removal_step(self.key(namespace)?, &VersionSelector::Formal, caller);
-            removal.variant = variant;
+            removal.gray_name = variant;
             release.remove(removal, expected);
             return Ok(());
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             name: self.name(namespace),
             content: Some(Cow::Borrowed(content)),
             gray,
@@ -133,7 +133,7 @@ impl ChangeJson {
             schema: self.schema.as_deref(),
             encrypted_data_key: self.encrypted_data_key.as_deref(),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         };
         release.publish(configs.prepare_publish(new, caller)?, expected);
         Ok(())
@@ -147,17 +147,20 @@ fn is_misspelled_content_field(name: &str) -> bool {
         || ["text", "value", "body"].contains(&&*name)
 }
 
-/// `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason for all of them.
+/// Applies config changes atomically. `changes` is a JSON list of [`ChangeJson`], `changeMessage` the reason
+/// for all of them.
 fn change_atomically(mut call: Call<'_>) -> Result<HandlerOutput> {
     let changes = call.params.take("changes").filter(|text| !text.trim().is_empty());
     let changes: Vec<ChangeJson> = serde_json::from_str(&changes.ok_or(Error::missing_parameter("changes"))?)
         .map_err(|error| Error::Invalid(format!("changes must be a JSON array of changes: {error}")))?;
-    let (mut caller, configs) = (call.immediate_caller()?, &call.services.configs);
-    let namespace = names::config(&call.params).namespace;
+    let (mut caller, configs) = (call.caller_for_immediate_publish()?, &call.services.configs);
+    let namespace = names::raw_config_name(&call.params).namespace;
     let message = call
         .params
         .first_present(&["message", "publishMessage", "changeMessage"]);
-    message.unwrap_or_default().clone_into(&mut caller.routing.reason);
+    message
+        .unwrap_or_default()
+        .clone_into(&mut caller.release_options.reason);
     let mut release = Release::default();
     for change in &changes {
         change.add_to_release(&mut release, configs, namespace, &caller)?;

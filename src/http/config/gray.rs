@@ -20,9 +20,10 @@ pub(super) static ROWS: &[Route] = rows! {
     Delete "/v3/console/cs/config/gray" ConfigWrite Leader  V3 remove;
 };
 
-/// The gray version named by `grayName`, or all of them in matching order.
+/// Returns the gray version named by `grayName`, or all gray versions in the order in which their rules are
+/// evaluated.
 fn get(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let variants = call.services.configs.gray_versions(&key);
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     if let Some(name) = name {
@@ -48,15 +49,15 @@ fn publish(call: Call<'_>) -> Result<HandlerOutput> {
             return Err(Error::Missing { name, kind: "" });
         }
     }
-    let key = call.config()?;
+    let key = call.config_key()?;
     if let Some(gray) = publishing::requested_gray_version(&call.params)? {
-        call.services.configs.check_addresses(&key, gray)?;
+        call.services.configs.check_gray_rule_addresses(&key, gray)?;
     }
     v3::publish(call)
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    call.config()?;
+    call.config_key()?;
     let name = call.params.get("grayName").filter(|name| !name.trim().is_empty());
     let name = name.ok_or(Error::Missing {
         name: "grayName",

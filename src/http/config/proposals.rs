@@ -9,7 +9,7 @@ use crate::http::form;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::base::routing::{ProposalOptions, ProposalRevision};
+use crate::service::base::release_options::{ProposalOptions, ProposalRevision};
 use domain::model::NamespaceId;
 use domain::proposal::{Edit, ProposedRules, ScheduledTime};
 use engine::error::{Error, Result};
@@ -17,11 +17,11 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get  "/v3/console/rnacos/proposals"       Checked        Log V3 list;
-    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save;
+    Post "/v3/console/rnacos/proposals"       Checked        Leader V3 save_proposal;
     Put  "/v3/console/rnacos/proposals"       Checked        Leader V3 apply_proposal_action;
     Get  "/v3/console/rnacos/proposals/texts" Checked        Log V3 proposal_contents;
-    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 rules;
-    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_rules;
+    Get  "/v3/console/rnacos/approvals"       NamespaceRead  Log V3 get_approval_rules;
+    Put  "/v3/console/rnacos/approvals"       NamespaceWrite Leader V3 set_approval_rules;
 };
 
 #[derive(Debug, Deserialize)]
@@ -32,7 +32,7 @@ pub(super) static ROWS: &[Route] = rows! {
 )]
 #[serde(rename_all = "camelCase")]
 pub(super) struct SaveJson {
-    /// The proposal to update with these contents; `None` creates a new one.
+    /// ID of the proposal to update; `None` creates a new one.
     id: Option<u64>,
     #[serde(default)]
     revision: u64,
@@ -51,22 +51,24 @@ pub(super) struct SaveJson {
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct SavedProposalJson {
-    /// Null in a dry run.
+    /// ID of the proposal; null in a dry run.
     id: Option<u64>,
     warnings: Vec<String>,
 }
 
-/// The proposals that the client may read, or only the one with the number `id`.
+/// Lists the change proposals that the client may read, or only the one with the ID `id`.
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     let id = call.params.get("id").filter(|text| !text.is_empty());
-    let id = id.map(|text| form::number(text, "long")).transpose()?;
+    let id = id
+        .map(|text| form::parse_numeric_param(text, "long"))
+        .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.list(&caller, id).await })
 }
 
 /// The contents of a proposal, together with the currently published contents.
 fn proposal_contents(call: Call<'_>) -> Result<HandlerOutput> {
-    let id = form::number(call.params.required("id")?, "long")?;
+    let id = form::parse_numeric_param(call.params.required("id")?, "long")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.proposed_contents(&caller, id).await })
 }
@@ -80,14 +82,14 @@ fn scheduled_time(at_ms: i64) -> ScheduledTime {
 }
 
 /// Opens a proposal, or replaces the contents of an open one. The body is JSON ([`SaveJson`]).
-fn save(call: Call<'_>) -> Result<HandlerOutput> {
+fn save_proposal(call: Call<'_>) -> Result<HandlerOutput> {
     let body: SaveJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
-            "the request body must be a JSON object with changes: {error}"
+            "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
     let (services, mut caller) = (Arc::clone(call.services), call.caller());
-    caller.routing.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
+    caller.release_options.is_dry_run = body.dry_run || call.params.flag("dryRun")?.unwrap_or(false);
     if body.changes.is_empty() == body.rules.is_none() {
         return Err(Error::Invalid(
             "a proposal must contain either config changes or approval rules".to_owned(),
@@ -108,7 +110,7 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         }
         .into();
         return call.reply_async(async move {
-            if caller.routing.is_dry_run {
+            if caller.release_options.is_dry_run {
                 let warnings = services.proposals.dry_run_edit(&caller, edit).await?;
                 return Ok(SavedProposalJson { id: None, warnings });
             }
@@ -120,8 +122,8 @@ fn save(call: Call<'_>) -> Result<HandlerOutput> {
         });
     }
     let revision = body.revision;
-    caller.routing.reason = body.reason;
-    caller.routing.proposal = Some(ProposalOptions {
+    caller.release_options.reason = body.reason;
+    caller.release_options.proposal = Some(ProposalOptions {
         at_ms: body.at_ms,
         replaces: body.id.map(|id| ProposalRevision { id, revision }),
     });
@@ -152,10 +154,10 @@ fn apply_proposal_edit(call: &Call<'_>, edit: Edit) -> Result<HandlerOutput> {
 fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     let params = &call.params;
     let (id, action) = (
-        form::number(params.required("id")?, "long")?,
+        form::parse_numeric_param(params.required("id")?, "long")?,
         params.required("action")?,
     );
-    let revision = || form::number(params.required("revision")?, "long");
+    let revision = || form::parse_numeric_param(params.required("revision")?, "long");
     let text = || params.get("text").unwrap_or_default().to_owned();
     Ok(match action {
         "approve" => Edit::Approve {
@@ -169,7 +171,7 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
             id,
             revision: revision()?,
             time: match params.get("atMs").filter(|text| !text.is_empty()) {
-                Some(text) => Some(scheduled_time(form::number(text, "long")?)),
+                Some(text) => Some(scheduled_time(form::parse_numeric_param(text, "long")?)),
                 None => None,
             },
         },
@@ -187,34 +189,34 @@ fn parse_proposal_action(call: &Call<'_>) -> Result<Edit> {
     })
 }
 
-fn namespace(call: &Call<'_>) -> Result<NamespaceId> {
-    let name = names::config(&call.params);
+fn requested_namespace(call: &Call<'_>) -> Result<NamespaceId> {
+    let name = names::raw_config_name(&call.params);
     name.check_characters()?;
     Ok(NamespaceId::from(name.namespace))
 }
 
 /// The approval rules of a namespace. Administrators also see who could approve, which groups no rule covers, and which
 /// applications would fail. With `rules`, they see this for the given rules instead.
-fn rules(call: Call<'_>) -> Result<HandlerOutput> {
-    let namespace = namespace(&call)?;
+fn get_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
+    let namespace = requested_namespace(&call)?;
     let wanted = call
         .params
         .get("rules")
-        .map(|_| requested_rules(&call))
+        .map(|_| parse_approval_rules(&call))
         .transpose()?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move { services.proposals.rules(&caller, namespace, wanted).await })
 }
 
-/// Sets `rules`, a JSON list such as `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an
-/// approved proposal.
-fn set_rules(call: Call<'_>) -> Result<HandlerOutput> {
-    apply_proposal_edit(&call, Edit::SetRules(requested_rules(&call)?))
+/// Sets the approval rules of a namespace from `rules`, a JSON list such as
+/// `[{"groupName":"","dataId":"*.yaml","approvals":1}]`. Relaxing them requires an approved proposal.
+fn set_approval_rules(call: Call<'_>) -> Result<HandlerOutput> {
+    apply_proposal_edit(&call, Edit::SetRules(parse_approval_rules(&call)?))
 }
 
-fn requested_rules(call: &Call<'_>) -> Result<ProposedRules> {
+fn parse_approval_rules(call: &Call<'_>) -> Result<ProposedRules> {
     Ok(ProposedRules {
-        namespace_id: namespace(call)?.as_public_str().to_owned(),
+        namespace_id: requested_namespace(call)?.as_public_str().to_owned(),
         rules: serde_json::from_str(call.params.required("rules")?)
             .map_err(|error| Error::Invalid(format!("rules must be a JSON array: {error}")))?,
     })

@@ -7,14 +7,14 @@ use crate::http::handler_output::HandlerOutput;
 use crate::http::names;
 use crate::http::reply;
 use crate::http::routes::Call;
-use crate::service::config::{NewConfig, NewGray};
-use domain::config::{LABEL_PRIORITY, label_terms};
+use crate::service::config::{PublishRequest, NewGrayVersion};
+use domain::config::{LABEL_PRIORITY, label_expression};
 use engine::error::Result;
 
 /// Publishes a config. Some parameters have different names in v1 and later versions; all are accepted everywhere.
 pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     let content = call.params.take("content");
-    let (caller, request, params) = (call.immediate_caller()?, call.request, &call.params);
+    let (caller, request, params) = (call.caller_for_immediate_publish()?, call.request, &call.params);
     // Nacos reads these two values from headers. They are also accepted as parameters, which are easier to send and
     // used by clients of r-nacos.
     let header_or = |name: &str| {
@@ -25,15 +25,15 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
     };
     let cas_md5 = header_or("casMd5");
     let beta_ips = header_or("betaIps");
-    let new = NewConfig {
-        name: names::config(params),
+    let new = PublishRequest {
+        name: names::raw_config_name(params),
         content,
         tag: params.get("tag"),
         gray: requested_gray_version(params)?,
         beta_ips: beta_ips.as_deref(),
         cas_md5: cas_md5.as_deref(),
         app_name: params.get("appName"),
-        config_tags: params.list(&["config_tags", "configTags"]),
+        config_tags: params.joined_values(&["config_tags", "configTags"]),
         description: params.get("desc"),
         purpose: params.get("use"),
         effect: params.get("effect"),
@@ -57,18 +57,19 @@ pub(super) fn publish(mut call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// The gray version in a publish request, if there is one.
-pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Option<NewGray<'a>>> {
+pub(super) fn requested_gray_version<'a>(params: &'a Params<'_>) -> Result<Option<NewGrayVersion<'a>>> {
     let given = |name| params.get(name).map(str::trim).filter(|text| !text.is_empty());
     // Nacos 3.2 tools send the rule under either of two parameter names.
     let of_nacos = given("grayMatchRuleExp");
     let (Some(name), Some(expression)) = (given("grayName"), of_nacos.or(given("grayRuleExp"))) else {
         return Ok(None);
     };
-    let version = given("grayVersion").unwrap_or_else(|| label_terms::required_format_version(expression));
-    // Before Nacos 3.2 had rules for labels, the default was `label`, in which a comma separates pairs.
-    let is_of_nacos = of_nacos.is_some() || label_terms::check(version, expression).is_ok();
-    let priority = given("grayPriority").map(|text| form::number(text, "int"));
-    Ok(Some(NewGray {
+    let version = given("grayVersion").unwrap_or_else(|| label_expression::required_format_version(expression));
+    // Before Nacos 3.2 had rules for labels, the default gray rule type was `label`, in which a comma
+    // separates pairs.
+    let is_of_nacos = of_nacos.is_some() || label_expression::check(version, expression).is_ok();
+    let priority = given("grayPriority").map(|text| form::parse_numeric_param(text, "int"));
+    Ok(Some(NewGrayVersion {
         name,
         kind: given("grayType").unwrap_or(if is_of_nacos { "tagv2" } else { "label" }),
         version,

@@ -8,7 +8,7 @@ use http::header::{CONTENT_TYPE, HeaderName, HeaderValue, LAST_MODIFIED};
 
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::reply::{Reply, TEXT, no_cache};
+use crate::http::reply::{Reply, TEXT, disable_caching};
 use crate::http::request::Request;
 use crate::http::routes::Call;
 use crate::service::Services;
@@ -28,7 +28,7 @@ const TAG: HeaderName = HeaderName::from_static("tag");
 /// How an API version renders a config or its absence.
 #[derive(Clone, Copy)]
 pub(super) enum ConfigRenderer {
-    /// The content is the body.
+    /// The config content is the response body.
     Plain(fn(Option<ServedVersion>) -> Result<Reply>),
     /// The content is a JSON string. Large content is passed pre-encoded, so it is encoded once for all clients.
     InJson(fn(Option<ServedVersion>, Option<SharedJson>) -> Result<Reply>),
@@ -43,7 +43,7 @@ impl ConfigRenderer {
             {
                 let clients = Arc::clone(&services.clients);
                 Ok(HandlerOutput::deferred(async move {
-                    let json = clients.large_texts.get_or_encode(reading.content()).await;
+                    let json = clients.large_contents.get_or_encode(reading.content()).await;
                     show(Some(reading), json)
                 }))
             }
@@ -56,7 +56,7 @@ impl ConfigRenderer {
 pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Result<HandlerOutput> {
     let tag = call.params.get("tag");
     check_tag(tag)?;
-    let client = request_client(call.request);
+    let client = gray_match_properties(call.request);
     if !is_linearizable_by_default(call.services, &call.params)? {
         return show.render(
             call.services,
@@ -72,7 +72,7 @@ pub(super) fn read(call: &Call<'_>, key: ConfigKey, show: ConfigRenderer) -> Res
             read_served_version(&services, client, &key, tag.as_deref())?,
         )? {
             HandlerOutput::Ready(reply) => Ok(reply),
-            HandlerOutput::Later(reply) => reply.await,
+            HandlerOutput::Pending(reply) => reply.await,
         }
     }))
 }
@@ -93,13 +93,13 @@ fn is_linearizable_by_default(services: &Services, params: &Params<'_>) -> Resul
 }
 
 /// The client properties that gray rules match against.
-struct RequestClient {
+struct GrayMatchProperties {
     ip: String,
     tag: Option<String>,
 }
 
-fn request_client(request: &Request) -> RequestClient {
-    RequestClient {
+fn gray_match_properties(request: &Request) -> GrayMatchProperties {
+    GrayMatchProperties {
         ip: request.client_ip(),
         tag: request.header("vipserver-tag").map(str::to_owned),
     }
@@ -107,7 +107,7 @@ fn request_client(request: &Request) -> RequestClient {
 
 fn read_served_version(
     services: &Services,
-    client: RequestClient,
+    client: GrayMatchProperties,
     key: &ConfigKey,
     tag: Option<&str>,
 ) -> Result<Option<ServedVersion>> {
@@ -116,19 +116,19 @@ fn read_served_version(
         tag: client.tag.as_deref(),
         labels: None,
     };
-    reject_uncertain_not_found(services, services.configs.read(key, tag, &client))
+    reject_stale_not_found(services, services.configs.read(key, tag, &client))
 }
 
-/// All details of a config. Must be called where blocking is allowed.
-pub(super) fn detail(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
-    reject_uncertain_not_found(services, services.configs.detail(key)?)
+/// Reads a config with all its attributes. Must be called on a blocking thread.
+pub(super) fn read_config_details(services: &Services, key: &ConfigKey) -> Result<Option<EntryWithAuthor>> {
+    reject_stale_not_found(services, services.configs.detail(key)?)
 }
 
-/// Rejects a "not found" result that this node cannot be sure of, because a client that receives it deletes its cached
-/// config.
-fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
+/// Rejects a "not found" result if this node has not caught up with the leader, because a client that
+/// receives it deletes its cached config.
+fn reject_stale_not_found<T>(services: &Services, found: Option<T>) -> Result<Option<T>> {
     match found {
-        None if !services.cluster.readiness.is_current() => Err(Error::Unavailable(
+        None if !services.cluster.readiness.is_up_to_date() => Err(Error::Unavailable(
             "server is STARTING now: it has not caught up with the leader and may not have this config yet, please \
              try again later!"
                 .to_owned(),
@@ -141,7 +141,7 @@ fn reject_uncertain_not_found<T>(services: &Services, found: Option<T>) -> Resul
 pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes) {
     match reading {
         ServedVersion::Formal(entry) => {
-            let headers = headers(&entry.attributes, entry.md5_hex, entry.last_modified);
+            let headers = config_headers(&entry.attributes, entry.md5_hex, entry.last_modified);
             (headers, entry.content.clone())
         }
         ServedVersion::Matched(gray) => {
@@ -162,18 +162,19 @@ pub(super) fn headers_and_content(reading: &ServedVersion) -> (HeaderMap, Bytes)
 }
 
 fn gray_headers(gray: &Gray) -> HeaderMap {
-    headers(&gray.attributes, gray.md5_hex, gray.last_modified)
+    config_headers(&gray.attributes, gray.md5_hex, gray.last_modified)
 }
 
-/// Headers for a content. `Encrypted-Data-Key` is always present and usually empty, as recorded from Nacos.
-fn headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
+/// Response headers for a config. `Encrypted-Data-Key` is always present and usually empty, as recorded from
+/// Nacos.
+fn config_headers(attributes: &Attributes, md5: Md5Hex, modified: HttpDate) -> HeaderMap {
     let encrypted_data_key = &attributes.encrypted_data_key;
     let mut headers = HeaderMap::with_capacity(12);
     headers.insert(CONTENT_TYPE, TEXT);
     headers.insert(CONFIG_TYPE, HeaderValue::from_static(attributes.kind.as_str()));
     insert_header(&mut headers, CONTENT_MD5, md5.as_bytes());
     insert_header(&mut headers, LAST_MODIFIED, modified.as_bytes());
-    no_cache(&mut headers);
+    disable_caching(&mut headers);
     if encrypted_data_key.is_empty() {
         headers.insert(ENCRYPTED_DATA_KEY, HeaderValue::from_static(""));
     } else {
@@ -201,7 +202,7 @@ mod tests {
                 encrypted_data_key: key.into(),
                 ..Attributes::default()
             };
-            let headers = headers(&attributes, md5, HttpDate::from_ms(0));
+            let headers = config_headers(&attributes, md5, HttpDate::from_ms(0));
             let value = headers.get(ENCRYPTED_DATA_KEY);
             value.map(|value| value.to_str().expect("a text").to_owned())
         };

@@ -9,7 +9,7 @@ use super::atomic_changes::ChangeJson;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Caller;
-use crate::service::base::routing::{MultiPartRelease, ProposalOptions, ProposalRevision};
+use crate::service::base::release_options::{MultiPartRelease, ProposalOptions, ProposalRevision};
 use crate::service::release::{Release, ReleaseResult};
 use crate::service::undo::{UndoResult, UndoTarget};
 use domain::model::NamespaceId;
@@ -42,11 +42,11 @@ pub(super) struct ReleaseJson {
     proposal: Option<u64>,
     revision: u64,
     emergency_reason: String,
-    /// ID of the release that this request continues.
+    /// ID of an earlier release to which these changes are added.
     part_of: Option<u64>,
 }
 
-/// A change with its namespace.
+/// A config change with its namespace.
 #[derive(Debug, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -76,13 +76,13 @@ struct UndoJson {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(untagged)]
 pub(super) enum ReleaseOutcomeJson {
-    /// The result of `undo`, or null if there is nothing to revert.
+    /// The result of a request that reverts releases, or null if there is nothing to revert.
     Undone(Option<UndoResult>),
-    /// The result of `changes`.
+    /// The result of a request that publishes config changes.
     Released(ReleaseResult),
 }
 
-/// Converts the changes in a request into the steps of a release.
+/// Builds a release from the config changes in a request.
 pub(super) fn build_release(
     call: &Call<'_>,
     changes: &[NamespacedChangeJson],
@@ -99,9 +99,9 @@ pub(super) fn build_release(
 }
 
 /// The caller with its release options, which may be in the body or in parameters.
-fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
+fn caller_for_release(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     let mut caller = call.caller_with_release_options()?;
-    let routing = &mut caller.routing;
+    let routing = &mut caller.release_options;
     for (given, text) in [
         (&body.reason, &mut routing.reason),
         (&body.emergency_reason, &mut routing.emergency),
@@ -119,7 +119,7 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
     }
     routing.is_dry_run |= body.dry_run;
     if body.part_of.is_some() {
-        routing.series = Some(MultiPartRelease::from_id(body.part_of));
+        routing.multi_part = Some(MultiPartRelease::from_id(body.part_of));
     }
     Ok(caller)
 }
@@ -127,7 +127,7 @@ fn caller(call: &Call<'_>, body: &ReleaseJson) -> Result<Caller> {
 fn release(call: Call<'_>) -> Result<HandlerOutput> {
     let body: ReleaseJson = serde_json::from_slice(&call.request.body).map_err(|error| {
         Error::Invalid(format!(
-            "the request body must be a JSON object with changes: {error}"
+            "the request body must be a JSON object with a `changes` field: {error}"
         ))
     })?;
     // A change with a misspelled `content` would delete its config.
@@ -136,9 +136,9 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
         .iter()
         .find_map(|one| one.change.unknown.keys().next())
     {
-        return Err(Error::Invalid(format!("unknown field {name:.64} in a change")));
+        return Err(Error::Invalid(format!("unknown field {name:.64} in a config change")));
     }
-    let caller = caller(&call, &body)?;
+    let caller = caller_for_release(&call, &body)?;
     let services = Arc::clone(call.services);
     match (body.undo, body.changes.is_empty()) {
         (None, false) => {
@@ -154,7 +154,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
                 (None, Some(reason)) => UndoTarget::Reason(reason),
                 _ => {
                     return Err(Error::Invalid(
-                        "undo requires exactly one of the fields releases and reason".to_owned(),
+                        "undo requires exactly one of the fields `releases` and `reason`".to_owned(),
                     ));
                 }
             };
@@ -165,7 +165,7 @@ fn release(call: Call<'_>) -> Result<HandlerOutput> {
             })
         }
         _ => Err(Error::Invalid(
-            "a release requires exactly one of the fields changes and undo".to_owned(),
+            "a release requires exactly one of the fields `changes` and `undo`".to_owned(),
         )),
     }
 }

@@ -1,4 +1,4 @@
-//! The callers and dependencies of a service, and the processes of applications.
+//! The callers and dependencies of a service, and the client processes connected to the cluster.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -8,7 +8,7 @@ use serde::Serialize;
 use super::cluster::ConnectionJson;
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::page_v3;
+use crate::http::pagination::parse_page_v3;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::clients::processes::ClientProcess;
 use crate::service::dependencies::{CallerGroup, ServiceDependencies};
@@ -17,22 +17,22 @@ use domain::model::ServiceKey;
 use domain::naming::ServiceCounts;
 use engine::error::Result;
 
-/// Maximum number of connections listed for processes that cannot be distinguished.
+/// Maximum number of connections listed for a group of client processes that the server cannot tell apart.
 const CONNECTIONS_MAX: usize = 100;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/services/neighbours" NamingRead Registry V3 service_dependencies;
-    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 all_processes;
+    Get "/v3/console/rnacos/clients/processes"   Operator   Nothing  V3 list_processes;
 };
 
 fn service_dependencies(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+    let service = call.service_key()?;
     let naming = call.visibility_filter(Kind::Naming, None)?;
     // A user who may not read any config still sees the services.
     let config = call
         .visibility_filter(Kind::Config, None)
-        .unwrap_or_else(|_| VisibilityFilter::nothing());
+        .unwrap_or_else(|_| VisibilityFilter::deny_all());
     call.reply_expensive_read(move |services| {
         let found = services.service_dependencies(&service, &naming, &config);
         Ok(dependencies_json(
@@ -51,11 +51,11 @@ pub(super) struct DependenciesJson {
     called: Vec<CalledServiceJson>,
     configs: Vec<ConfigKeyJson>,
     is_certain: bool,
-    /// Nodes that did not respond.
+    /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
 }
 
-/// Callers of the same kind.
+/// A group of a service's callers, with their application and SDK.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct CallersJson {
@@ -67,7 +67,7 @@ struct CallersJson {
     configs: Vec<ConfigKeyJson>,
 }
 
-/// A service that is called.
+/// A downstream service that this service calls.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 struct CalledServiceJson {
@@ -84,7 +84,7 @@ fn dependencies_json(found: ServiceDependencies) -> DependenciesJson {
         called: found.called.iter().map(called_service_json).collect(),
         configs: found.configs.iter().map(Into::into).collect(),
         is_certain: found.is_certain,
-        silent: found.silent,
+        silent: found.unresponsive_nodes,
     }
 }
 
@@ -112,7 +112,7 @@ fn called_service_json((key, tally): &(ServiceKey, ServiceCounts)) -> CalledServ
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub(super) struct ProcessPageJson {
-    /// Nodes that did not respond.
+    /// IDs of the nodes that did not respond.
     silent: Vec<u64>,
     total_count: usize,
     processes: Vec<ProcessJson>,
@@ -131,9 +131,9 @@ struct ProcessJson {
     connections: Vec<ConnectionJson>,
 }
 
-/// A page of the clients connected over gRPC to any node, grouped into processes. `part` is as for the client list.
-/// With `id`, only the process that has this connection.
-fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
+/// A page of the clients connected over gRPC to any node, grouped into processes. `part` filters by
+/// substring, as in the client list. With `id`, only the process that has this connection.
+fn list_processes(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| {
         call.params
             .get(name)
@@ -141,7 +141,7 @@ fn all_processes(call: Call<'_>) -> Result<HandlerOutput> {
             .unwrap_or_default()
             .to_owned()
     };
-    let (part, id, page) = (text("part"), text("id"), page_v3(&call.params)?);
+    let (part, id, page) = (text("part"), text("id"), parse_page_v3(&call.params)?);
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let (mut all, silent) = services.clients.processes(&part).await;

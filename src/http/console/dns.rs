@@ -14,23 +14,23 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 name;
+    Get "/v3/console/rnacos/services/dns" NamingRead Registry V3 get_dns_name;
 };
 
-/// The DNS name of a service. If DNS is disabled, there are only `reason` and `others`.
+/// The DNS name of a service. If DNS is disabled, only the fields `reason` and `others` are present.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct ServiceDnsJson<'a> {
     #[serde(flatten)]
     names: Option<DnsNamesJson<'a>>,
-    /// Why the service has no name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
+    /// Why the service has no DNS name: `off`, `namespace`, `characters`, `length`, `reserved`, `case`,
     /// `taken` or `unknown`.
     reason: Option<&'static str>,
-    /// Services that compete for the name.
+    /// Other services that map to the same DNS name.
     others: Vec<ServiceKeyJson>,
 }
 
-/// The names of a service while DNS is enabled.
+/// The DNS names of a service, and the DNS server that resolves them.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -43,8 +43,8 @@ struct DnsNamesJson<'a> {
     shadowed_by: Option<ServiceKeyJson>,
 }
 
-fn name(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service()?;
+fn get_dns_name(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key()?;
     let Some(dns) = &call.services.naming.dns else {
         return call.reply(ServiceDnsJson {
             names: None,
@@ -58,7 +58,7 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
         _ => None,
     };
     let visible = call.permissions().visibility_filter_or_empty(Kind::Naming);
-    let others = owner.into_iter().chain(&reach.rivals);
+    let others = owner.into_iter().chain(&reach.case_conflicts);
     let is_visible = |other: &&ServiceKey| visible.is_visible(&Resource::service(other));
     let others = others.filter(is_visible);
     call.reply(ServiceDnsJson {
@@ -74,8 +74,8 @@ fn name(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn dns_name_error_reason(why: &DnsNameError) -> &'static str {
-    match why {
+fn dns_name_error_reason(reason: &DnsNameError) -> &'static str {
+    match reason {
         DnsNameError::Namespace => "namespace",
         DnsNameError::Characters => "characters",
         DnsNameError::Length => "length",

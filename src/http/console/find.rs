@@ -8,15 +8,15 @@ use serde::Serialize;
 use tokio::runtime::Handle;
 
 use super::keys::{ConfigKeyJson, ServiceKeyJson};
-use super::lost::PageWithLostServices;
+use super::service_outages::PageWithLostServices;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::naming::{HealthJson, InstanceWithHealthJson};
-use crate::http::pages::{PageJson, page_v3, window};
+use crate::http::pagination::{PageJson, page_range, parse_page_v3};
 use crate::http::reply::LazyList;
 use crate::http::routes::{Call, Route, rows};
 use crate::service::Services;
-use crate::service::config::find::{Hit, Line, Order, Search};
+use crate::service::config::find::{ConfigSearchHit, ConfigSearchQuery, Line, SortOrder};
 use crate::service::naming::find::{MachineFilter, MachineInstance};
 use crate::service::naming::lists::{ListedService, ServiceFilter};
 use crate::service::search::SearchPattern;
@@ -29,12 +29,13 @@ use engine::error::{Error, Result};
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get "/v3/console/rnacos/ai"       Checked    Log      V3 search_ai_resources;
-    Get "/v3/console/rnacos/configs"  ConfigList Log      V3 configs;
-    Get "/v3/console/rnacos/services" NamingList Registry V3 services;
-    Get "/v3/console/rnacos/machines" NamingList Registry V3 machines;
+    Get "/v3/console/rnacos/configs"  ConfigList Log      V3 search_configs;
+    Get "/v3/console/rnacos/services" NamingList Registry V3 search_services;
+    Get "/v3/console/rnacos/machines" NamingList Registry V3 search_instances;
 };
 
-/// Maximum size of one config's content in search results, in bytes. The console scans each for passwords.
+/// Maximum size of one config's content in search results, in bytes. The console scans the content for
+/// passwords to mask.
 const HIT_CONTENT_BYTES_MAX: usize = 256 << 10;
 /// Maximum total size of the contents in search results, in bytes. Additional results have no content.
 const TOTAL_CONTENT_BYTES_MAX: usize = 4 << 20;
@@ -57,7 +58,7 @@ pub(super) fn excludes_ai_configs(params: &Params<'_>) -> Result<bool> {
     Ok(params.flag("withoutAi")?.unwrap_or(false))
 }
 
-pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
+pub(super) fn namespaces_to_search(services: &Services, one: Option<NamespaceId>) -> Vec<NamespaceId> {
     match one {
         Some(one) => vec![one],
         None => services
@@ -71,21 +72,21 @@ pub(super) fn namespaces(services: &Services, one: Option<NamespaceId>) -> Vec<N
 
 /// Searches configs. `withText=true` adds the full content in which `content` was found, because a single line does not
 /// show whether it is part of a password.
-fn configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+fn search_configs(call: Call<'_>) -> Result<HandlerOutput> {
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Config, one.as_ref())?;
     let with_text = params.flag("withText")?.unwrap_or(false);
-    let search = Search {
+    let search = ConfigSearchQuery {
         name: SearchPattern::substring(&trimmed_param(params, "name"))?,
         content: SearchPattern::substring(&trimmed_param(params, "content"))?,
         group: trimmed_param(params, "groupName"),
         tag: trimmed_param(params, "tag"),
-        kinds: params.elements("type"),
+        kinds: params.list_elements("type"),
         without_ai: excludes_ai_configs(params)?,
         order: match &*trimmed_param(params, "order") {
-            "" | "changed" => Order::Changed,
-            "name" => Order::Name,
+            "" | "changed" => SortOrder::Changed,
+            "name" => SortOrder::Name,
             other => {
                 return Err(Error::Invalid(format!(
                     "invalid order '{other}': expected changed or name"
@@ -94,11 +95,14 @@ fn configs(call: Call<'_>) -> Result<HandlerOutput> {
         },
     };
     call.reply_with_list(move |services, list| {
-        let found = services
-            .configs
-            .find_configs(&namespaces(services, one), &search, page, &visible)?;
+        let found =
+            services
+                .configs
+                .find_configs(&namespaces_to_search(services, one), &search, page, &visible)?;
         let room = Cell::new(if with_text { TOTAL_CONTENT_BYTES_MAX } else { 0 });
-        list.reply(PageJson::lazy(&found, |hit| config_hit_json(hit, &room)))
+        list.reply(PageJson::with_lazy_items(&found, |hit| {
+            config_hit_json(hit, &room)
+        }))
     })
 }
 
@@ -116,18 +120,18 @@ pub(super) struct FoundConfigJson<'a> {
     app_name: &'a str,
     tags: &'a [Box<str>],
     description: &'a str,
-    /// The user who changed it last.
+    /// The user who last modified the config.
     user: &'a str,
     modified_ms: i64,
     /// Number of gray versions.
     variants: usize,
-    /// The line in which `content` was found.
+    /// The line of the config that matches the search term `content`.
     line: Option<&'a Line>,
     content: Option<Cow<'a, str>>,
 }
 
 /// Renders one search hit as JSON. `room` is the remaining budget for contents, in bytes.
-fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> {
+fn config_hit_json<'a>(hit: &'a ConfigSearchHit, room: &Cell<usize>) -> FoundConfigJson<'a> {
     let (entry, key) = (&hit.entry, &hit.entry.key);
     let fits = hit.line.is_some() && entry.content.len() <= room.get().min(HIT_CONTENT_BYTES_MAX);
     let content = fits.then(|| {
@@ -145,7 +149,7 @@ fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> 
         description: entry.attributes.description.as_deref().unwrap_or_default(),
         user: &hit.user,
         modified_ms: entry.modified_ms,
-        variants: hit.variants,
+        variants: hit.gray_count,
         line: hit.line.as_ref(),
         content,
     }
@@ -153,7 +157,7 @@ fn config_hit_json<'a>(hit: &'a Hit, room: &Cell<usize>) -> FoundConfigJson<'a> 
 
 /// MCP servers, agents, prompts and skills whose names contain `name`. `kind` selects one of the four.
 fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let (one, name) = (
         optional_namespace(params),
         SearchPattern::substring(&trimmed_param(params, "name"))?,
@@ -179,13 +183,13 @@ fn search_ai_resources(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let found = services
             .ai
-            .find(&namespaces(services, one), &kinds, &name, &visible);
+            .find(&namespaces_to_search(services, one), &kinds, &name, &visible);
         list.reply(PageJson::from(page.paginate(found)))
     })
 }
 
-fn services(call: Call<'_>) -> Result<HandlerOutput> {
-    let (params, page) = (&call.params, page_v3(&call.params)?);
+fn search_services(call: Call<'_>) -> Result<HandlerOutput> {
+    let (params, page) = (&call.params, parse_page_v3(&call.params)?);
     let one = optional_namespace(params);
     let visible = call.visibility_filter(Kind::Naming, one.as_ref())?;
     let configs = call.permissions().visibility_filter_or_empty(Kind::Config);
@@ -197,12 +201,13 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
         ignores_case: true,
     };
     call.reply_with_list(move |services, list| {
-        let namespaces = namespaces(services, one);
-        let found = services
-            .naming
-            .registry
-            .search_services(&namespaces, &wanted, window(page), &visible);
-        let (troubled, instances, out) = (found.troubled, found.instances, found.out);
+        let namespaces = namespaces_to_search(services, one);
+        let found =
+            services
+                .naming
+                .registry
+                .search_services(&namespaces, &wanted, page_range(page), &visible);
+        let (troubled, instances, out) = (found.unhealthy, found.instances, found.offline);
         let found = Page::new(page, found.count, found.listed);
         let (lost, lost_count) =
             services
@@ -210,7 +215,7 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
                 .subscribers
                 .lost
                 .list_visible(&visible, &namespaces, wanted.name_predicate());
-        let found = PageJson::lazy(&found, |listed| service(services, listed));
+        let found = PageJson::with_lazy_items(&found, |listed| service_hit_json(services, listed));
         list.reply(SummaryJson {
             found: PageWithLostServices::new(found, &lost, lost_count, &configs),
             troubled,
@@ -230,9 +235,9 @@ fn services(call: Call<'_>) -> Result<HandlerOutput> {
 pub(super) struct SummaryJson<Found> {
     #[serde(flatten)]
     found: Found,
-    /// Number of services with problems; they come first.
+    /// Number of services with problems; they are listed first.
     troubled: usize,
-    /// Total number of instances of these services.
+    /// Total number of instances of the matching services.
     instances: usize,
     /// Number of instances that were taken offline.
     out: usize,
@@ -257,23 +262,23 @@ pub(super) struct FoundServiceJson {
     lacks_dns_name: bool,
 }
 
-fn service(services: &Services, listed: &ListedService) -> FoundServiceJson {
+fn service_hit_json(services: &Services, listed: &ListedService) -> FoundServiceJson {
     let dns = services.naming.dns.as_ref();
     FoundServiceJson {
         key: (&listed.service).into(),
-        clusters: listed.tally.clusters,
-        instances: listed.tally.instances,
-        healthy: listed.tally.serving,
-        failing: listed.tally.unhealthy_online_count(),
-        out: listed.tally.out,
-        is_protected: listed.is_protected(),
+        clusters: listed.counts.clusters,
+        instances: listed.counts.instances,
+        healthy: listed.counts.serving,
+        failing: listed.counts.unhealthy_online_count(),
+        out: listed.counts.offline,
+        is_protected: listed.is_protect_threshold_reached(),
         lacks_dns_name: dns.is_some_and(|dns| dns.has_no_dns_name(&listed.service)),
     }
 }
 
 /// Instances of all services at an address. With `exact=true`, a partial address matches nothing. With `out=true`, only
 /// instances that were taken offline; the address is then optional.
-fn machines(call: Call<'_>) -> Result<HandlerOutput> {
+fn search_instances(call: Call<'_>) -> Result<HandlerOutput> {
     let address = trimmed_param(&call.params, "address");
     let only_out = call.params.flag("out")?.unwrap_or(false);
     if address.is_empty() && !only_out {
@@ -308,20 +313,20 @@ fn machines(call: Call<'_>) -> Result<HandlerOutput> {
             .iter()
             .zip(&health)
             .map(|(found, report)| InstanceWithHealthJson {
-                instance: instance(found, site.as_deref()),
+                instance: instance_hit_json(found, site.as_deref()),
                 health: HealthJson::new(report, now_ms),
             });
         list.reply(LazyList(shown))
     });
     match listing? {
-        HandlerOutput::Later(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
+        HandlerOutput::Pending(listing) if is_partial => Ok(HandlerOutput::deferred(async move {
             let mut reply = listing.await?;
             let warning = "only services that you have permission to read are included; the host may have instances in other \
                  namespaces or groups";
             crate::http::reply::add_warning_header(reply.headers_mut(), warning);
             Ok(reply)
         })),
-        answer => Ok(answer),
+        response => Ok(response),
     }
 }
 
@@ -340,7 +345,7 @@ pub(super) struct FoundInstanceJson<'a> {
     enabled: bool,
     weight: f64,
     ephemeral: bool,
-    /// Address of the remote registry, if the instance is a copy from there.
+    /// Address of the remote registry from which the instance was mirrored, if any.
     site: Option<&'a str>,
     metadata: BTreeMap<&'a str, &'a str>,
     others: usize,
@@ -348,7 +353,7 @@ pub(super) struct FoundInstanceJson<'a> {
     taken_out: bool,
 }
 
-fn instance<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
+fn instance_hit_json<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInstanceJson<'a> {
     FoundInstanceJson {
         namespace_id: found.service.namespace_id().as_public_str().to_owned(),
         group_name: found.service.group(),
@@ -356,14 +361,14 @@ fn instance<'a>(found: &'a MachineInstance, site: Option<&'a str>) -> FoundInsta
         ip: &found.endpoint.ip,
         port: found.endpoint.port,
         cluster_name: &found.endpoint.cluster,
-        healthy: found.seen.healthy,
-        enabled: found.seen.instance.enabled,
-        weight: found.seen.instance.weight,
-        ephemeral: found.seen.ephemeral,
-        site: site.filter(|_| found.seen.is_copy),
-        metadata: found.seen.instance.metadata.iter().collect(),
-        others: found.others,
+        healthy: found.view.healthy,
+        enabled: found.view.instance.enabled,
+        weight: found.view.instance.weight,
+        ephemeral: found.view.ephemeral,
+        site: site.filter(|_| found.view.is_copy),
+        metadata: found.view.instance.metadata.iter().collect(),
+        others: found.available_elsewhere,
         until_ms: found.until_ms,
-        taken_out: found.is_taken_out,
+        taken_out: found.is_offline,
     }
 }

@@ -1,4 +1,4 @@
-//! Limits that operators set for clients.
+//! Routes for the rate and connection limits that operators set for clients.
 
 use std::sync::Arc;
 
@@ -34,15 +34,15 @@ fn list(call: Call<'_>) -> Result<HandlerOutput> {
     ))
 }
 
-/// A new limit.
+/// The response after a client limit was created.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct CreatedLimitJson {
     number: u32,
 }
 
-/// Adds a limit. Parameters: `address`, `user`, `requests`, `writes`, `connections`, `observe`, and `seconds` until it
-/// expires.
+/// Adds a client rate or connection limit. Parameters: `address`, `user`, `requests`, `writes`,
+/// `connections`, `observe`, and `seconds` until it expires.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let text = |name| call.params.get(name).unwrap_or_default().trim().to_owned();
     let figure = |name| {
@@ -52,7 +52,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let seconds = figure("seconds")?;
     if seconds == Some(0) {
         return Err(Error::Invalid(
-            "the duration of a limit must be at least 1 second".to_owned(),
+            "the duration of a client limit must be at least 1 second".to_owned(),
         ));
     }
     let limit = Limit {
@@ -68,7 +68,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, caller, dialect) = (Arc::clone(call.services), call.caller(), call.route.dialect);
     Ok(HandlerOutput::deferred(async move {
         let limits = &services.clients.limits;
-        let warning = limits.warning(&limit);
+        let warning = limits.user_warning(&limit);
         let number = limits.add(limit, &caller).await?;
         let mut reply = dialect.reply(CreatedLimitJson { number });
         if let Some(warning) = warning {
@@ -79,7 +79,7 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = form::number(call.params.required("number")?, "int")?;
+    let number = form::parse_numeric_param(call.params.required("number")?, "int")?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.clients.limits.remove(number, &caller).await },

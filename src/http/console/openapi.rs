@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use migration::item::Item;
-use migration::sync_base::Row;
+use migration::last_synced::LastSyncedJson;
 
 use super::backup::ScheduledBackupsJson;
 use super::cluster::ClusterClientsJson;
@@ -11,10 +11,10 @@ use super::dependencies::{DependenciesJson, ProcessPageJson};
 use super::dns::ServiceDnsJson;
 use super::environments::{EnvironmentRowJson, EnvironmentsJson};
 use super::find::{FoundConfigJson, FoundInstanceJson, FoundServiceJson, SummaryJson};
-use super::follow::SyncEndJson;
+use super::registry_sync::SyncEndJson;
 use super::imports::ImportResultsJson;
 use super::limits::{CreatedLimitJson, NumberedLimit};
-use super::lost::{LossJson, PageWithLostServices};
+use super::service_outages::{LossJson, PageWithLostServices};
 use super::maintenance::{InstanceRefJson, UpdatedInstancesJson};
 use super::preview::{
     ConfigDifferenceJson, ConfigPermissionsJson, DeletedConfigJson, NamespaceDiffJson, NotifiedListenersJson,
@@ -23,13 +23,13 @@ use super::session::SessionJson;
 use super::webhooks::CreatedWebhookJson;
 use crate::http::naming::InstanceWithHealthJson;
 use crate::http::openapi::{
-    Encoded, NAMESPACE, Operation, PAGE, Parameter, Response, data, operations, parameters,
+    JsonEncoded, NAMESPACE, Operation, PAGE, Parameter, Response, v3_json, operations, parameters,
 };
-use crate::http::pages::PageJson;
+use crate::http::pagination::PageJson;
 use crate::service::ai::AiSearchHit;
-use crate::service::clients::busiest::ClusterBusiestClients;
+use crate::service::clients::request_stats::ClusterBusiestClients;
 use crate::service::cluster::members::MemberState;
-use crate::service::cluster::trends::NodeTrend;
+use crate::service::cluster::load_history::NodeTrend;
 use crate::service::config::delivery_status::ClusterDeliveryStatus;
 use crate::service::config::preview::GrayRuleMatches;
 use crate::service::follow::finish::RemainingClient;
@@ -60,8 +60,8 @@ const SERVICE: &[Parameter] = parameters! {
 
 #[rustfmt::skip]
 const SEARCH: &[Parameter] = parameters! {
-    Optional "namespaceId": String, "Only this namespace. The default is all namespaces.";
-    Optional "name": String, "Only names that contain this text.";
+    Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
+    Optional "name": String, "Returns only resources whose name contains this text.";
 };
 
 #[rustfmt::skip]
@@ -71,215 +71,226 @@ const WITHOUT_AI: &[Parameter] = parameters! {
 
 #[rustfmt::skip]
 const CLIENT_FILTER: &[Parameter] = parameters! {
-    Optional "part": String, "Only clients whose address, application, version or ID contains this text.";
+    Optional "part": String,
+        "Returns only clients whose address, application, version or ID contains this text.";
 };
 
 #[rustfmt::skip]
 const WEBHOOK: &[Parameter] = parameters! {
-    Required "number": u32, "The number of the webhook.";
+    Required "number": u32, "The ID of the webhook.";
 };
 
 #[rustfmt::skip]
 const WEBHOOK_OPTIONS: &[Parameter] = parameters! {
-    Optional "secret": String, "The key for signatures.";
-    Optional "form": Format, "The format of messages.";
-    Optional "language": Language, "The language of chat messages.";
-    Optional "filter": Encoded<WebhookFilter>, "A JSON object that selects the events.";
+    Optional "secret": String, "The secret used to sign webhook requests.";
+    Optional "form": Format, "The payload format of the webhook.";
+    Optional "language": Language, "The language of the chat messages that the webhook sends.";
+    Optional "filter": JsonEncoded<WebhookFilter>,
+        "A JSON object that selects the events that trigger the webhook.";
     Optional "on": bool, "Whether the webhook is enabled.";
 };
 
 #[rustfmt::skip]
 const SYNC: &[Parameter] = parameters! {
     Required "url": String, "Address of the remote registry.";
-    Optional "remoteUser": String, "User in the remote registry.";
-    Optional "remotePassword": String, "Password in the remote registry.";
-    Optional "configs": String, "The side that wins a conflict: `theirs` (the default) or `ours`.";
+    Optional "remoteUser": String, "User name for the remote registry.";
+    Optional "remotePassword": String, "Password for the remote registry.";
+    Optional "configs": String,
+        "Which registry wins a config conflict: `theirs` (the remote one, by default) or `ours`.";
     Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
     Optional "decrypt": bool, "Decrypts encrypted configs.";
-    Optional "readOnly": bool, "Keeps read-only copies of the namespaces of another site.";
-    Optional "takeOver": bool, "Starts even if another cluster syncs with the remote registry.";
-    Optional "ignoreBase": bool, "Ignores the stored sync base.";
-    Hidden "username": String, "The name of `remoteUser` in version 0.3.";
-    Hidden "password": String, "The name of `remotePassword` in version 0.3.";
+    Optional "readOnly": bool, "Replicates the namespaces of another rnacos cluster as read-only.";
+    Optional "takeOver": bool,
+        "Starts the sync even if another cluster already syncs with the remote registry.";
+    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
+    Hidden "username": String, "Alias of `remoteUser`, for compatibility with version 0.3.";
+    Hidden "password": String, "Alias of `remotePassword`, for compatibility with version 0.3.";
 };
 
 #[rustfmt::skip]
 const IMPORT_OPTIONS: &[Parameter] = parameters! {
-    Optional "policy": String, "For items that already exist: `SKIP` (the default) or `OVERWRITE`.";
-    Optional "dryRun": bool, "Reports the outcome without writing.";
-    Optional "ignoreBase": bool, "Ignores the stored sync base.";
+    Optional "policy": String, "How to import items that already exist: `SKIP` (the default) or `OVERWRITE`.";
+    Optional "dryRun": bool, "Reports what would be imported without writing anything.";
+    Optional "ignoreBase": bool, "Ignores the checksums recorded by earlier imports, exports and syncs.";
     Optional "reason": String, "The reason for the release.";
     Optional "emergencyReason": String, "The reason for writing without the required approvals.";
-    Optional "partOf": u64, "ID of the release that this request continues.";
+    Optional "partOf": u64, "ID of an earlier release to which these changes are added.";
     Hidden "propose": bool, "Rejected.";
     Hidden "atMs": i64, "Rejected.";
 };
 
 #[rustfmt::skip]
 pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
-    /// Returns the page of the web console, at the path of r-nacos.
+    /// Returns the web console page, at the r-nacos-compatible path.
     Get "/rnacos" getConsolePage => Response::Media("text/html");
 
-    /// Returns a script or another file of the web console, at the path of r-nacos.
+    /// Returns a static asset of the web console, at the r-nacos-compatible path.
     Get "/rnacos/assets/{key}" getConsoleAsset => Response::Media("*/*");
 
     /// Returns `success`, or status 503 with the reason, as r-nacos does.
     Get "/rnacos/health" checkHealth => Response::Media("text/plain");
 
-    /// Returns the metrics in the Prometheus text format, at the path of r-nacos.
+    /// Returns the metrics in the Prometheus text format, at the r-nacos-compatible path.
     Get "/rnacos/metrics" scrapeMetrics => Response::Media("text/plain");
 
     /// Returns the user of the session cookie, and whether a login is required.
     Get "/v3/console/rnacos/session" getSession {
         Optional "active": bool, "Renews the session if half of its lifetime has passed.";
-    } => data::<SessionJson<'_>>();
+    } => v3_json::<SessionJson<'_>>();
 
-    /// Logs out of the session of the cookie.
-    Delete "/v3/console/rnacos/session" endSession => data::<bool>();
+    /// Ends the session that the cookie identifies.
+    Delete "/v3/console/rnacos/session" endSession => v3_json::<bool>();
 
     /// Searches configs.
     Get "/v3/console/rnacos/configs" searchConfigs [SEARCH, WITHOUT_AI, PAGE] {
-        Optional "content": String, "Only configs whose content contains this text.";
-        Optional "groupName": String, "Only this group.";
-        Optional "tag": String, "Only configs with this tag.";
+        Optional "content": String, "Returns only configs whose content contains this text.";
+        Optional "groupName": String, "Returns only configs in this group.";
+        Optional "tag": String, "Returns only configs with this tag.";
         Optional "type": String, "Comma-separated config types.";
-        Optional "order": String, "`changed` (the default) or `name`.";
-        Optional "withText": bool, "Adds the full content in which `content` was found.";
-    } => data::<Page<FoundConfigJson<'_>>>();
+        Optional "order": String, "Sort order: `changed` (the default) or `name`.";
+        Optional "withText": bool,
+            "Includes the full content of each config that matches the `content` filter.";
+    } => v3_json::<Page<FoundConfigJson<'_>>>();
 
     /// Lists the configs that differ between two namespaces.
     Get "/v3/console/rnacos/configs/compared" compareNamespaces [PAGE] {
         Required "from": String, "The source namespace.";
         Required "to": String, "The target namespace.";
-    } => data::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
+    } => v3_json::<NamespaceDiffJson<Page<ConfigDifferenceJson<'_>>>>();
 
     /// Lists the configs of several namespaces side by side.
     Get "/v3/console/rnacos/configs/stages" compareEnvironments [WITHOUT_AI, PAGE] {
         Required "namespaces": String, "Comma-separated namespace IDs.";
-        Optional "name": String, "Only names that contain this text.";
-        Optional "state": String, "Only this state: `same`, `differs`, `missing`, `unequal` or `unknown`.";
-        Optional "overlapping": bool, "Whether a config that is missing somewhere can also count as different.";
-        Optional "withText": bool, "Adds the contents of configs that differ.";
-    } => data::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
+        Optional "name": String, "Returns only configs whose name contains this text.";
+        Optional "state": String,
+            "Filters by comparison result: `same`, `differs`, `missing`, `unequal` or `unknown`.";
+        Optional "overlapping": bool, "Whether a config that is missing from some namespaces can also count as different.";
+        Optional "withText": bool, "Includes the contents of configs that differ between the namespaces.";
+    } => v3_json::<EnvironmentsJson<'_, Page<EnvironmentRowJson<'_>>>>();
 
     /// Lists deleted configs.
     Get "/v3/console/rnacos/configs/deleted" listDeletedConfigs [WITHOUT_AI, PAGE] {
-        Optional "namespaceId": String, "Only this namespace. The default is all namespaces.";
-    } => data::<Page<DeletedConfigJson<'_>>>();
+        Optional "namespaceId": String, "Filters by namespace. The default is all namespaces.";
+    } => v3_json::<Page<DeletedConfigJson<'_>>>();
 
     /// Lists the listeners of a config, and whether they have the newest version.
     Get "/v3/console/rnacos/configs/listeners" listConfigListeners [CONFIG] {
         Optional "first": u32, "Maximum number of listeners in the list. Outdated ones come first.";
-    } => data::<ClusterDeliveryStatus>();
+    } => v3_json::<ClusterDeliveryStatus>();
 
-    /// Notifies the listeners that do not have the newest version.
-    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => data::<NotifiedListenersJson>();
+    /// Notifies the listeners that do not have the latest version of a config.
+    Put "/v3/console/rnacos/configs/listeners" notifyConfigListeners [CONFIG] => v3_json::<NotifiedListenersJson>();
 
     /// Returns the listeners that a gray rule matches.
     Get "/v3/console/rnacos/configs/reach" previewGrayRule [CONFIG] {
-        Required "grayType": String, "The type of the rule.";
-        Required "grayMatchRuleExp": String, "The expression of the rule.";
+        Required "grayType": String, "The type of the gray release rule.";
+        Required "grayMatchRuleExp": String, "The match expression of the gray release rule.";
         Hidden "grayRuleExp": String, "An alias of `grayMatchRuleExp`.";
-    } => data::<GrayRuleMatches>();
+    } => v3_json::<GrayRuleMatches>();
 
     /// Returns the user's permissions on a config.
-    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG] => data::<ConfigPermissionsJson>();
+    Get "/v3/console/rnacos/configs/rights" getConfigPermissions [CONFIG] => v3_json::<ConfigPermissionsJson>();
 
     /// Searches MCP servers, agents, prompts and skills.
     Get "/v3/console/rnacos/ai" searchAiRegistry [SEARCH, PAGE] {
-        Optional "kind": String, "Only this kind: `mcpServer`, `agent`, `prompt` or `skill`.";
-    } => data::<Page<AiSearchHit>>();
+        Optional "kind": String, "Filters by resource type: `mcpServer`, `agent`, `prompt` or `skill`.";
+    } => v3_json::<Page<AiSearchHit>>();
 
     /// Lists the settings and rules of the namespaces.
-    Get "/v3/console/rnacos/namespaces" listNamespaceSettings => data::<Vec<NamespaceSettingsView>>();
+    Get "/v3/console/rnacos/namespaces" listNamespaceSettings => v3_json::<Vec<NamespaceSettingsView>>();
 
     /// Changes the settings of a namespace. One of `colour`, `allow` and `forbid` is required.
     Put "/v3/console/rnacos/namespaces" updateNamespaceSettings [NAMESPACE] {
-        Optional "colour": String, "A value of `Colour`. An empty value removes the colour.";
-        Optional "allow": Encoded<BTreeSet<String>>, "A JSON array of keys that may differ between environments.";
-        Optional "forbid": Encoded<BTreeSet<String>>, "A JSON array of keys that may no longer differ.";
-    } => data::<bool>();
+        Optional "colour": String,
+            "Colour of the namespace in the console (see `Colour`). An empty value removes it.";
+        Optional "allow": JsonEncoded<BTreeSet<String>>,
+            "A JSON array of config keys to add to the expected differences between namespaces.";
+        Optional "forbid": JsonEncoded<BTreeSet<String>>,
+            "A JSON array of config keys to remove from the expected differences between namespaces.";
+    } => v3_json::<bool>();
 
     /// Counts the stored items of each kind in a namespace.
-    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE] => data::<BTreeMap<StoredKind, usize>>();
+    Get "/v3/console/rnacos/namespaces/holdings" countNamespaceItems [NAMESPACE] => v3_json::<BTreeMap<StoredKind, usize>>();
 
     /// Searches services.
     Get "/v3/console/rnacos/services" searchServices [SEARCH, PAGE] {
         Optional "groupName": String, "Filters by group.";
         Optional "instance": String, "Filters by the address of an instance.";
         Optional "withInstances": String, "`true` omits services without instances.";
-    } => data::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
+    } => v3_json::<SummaryJson<PageWithLostServices<Page<FoundServiceJson>>>>();
 
-    /// Returns the number of subscribers and the start of failures for each of the given services.
+    /// Returns each given service's subscriber count and the time at which it started failing.
     Get "/v3/console/rnacos/services/notes" getServiceStats {
-        Required "services": Encoded<Vec<[String; 3]>>, "A JSON array of arrays of namespace, group and name.";
-    } => data::<Vec<ServiceStats>>();
+        Required "services": JsonEncoded<Vec<[String; 3]>>,
+            "The services to query, as a JSON array of `[namespace, group, name]` arrays.";
+    } => v3_json::<Vec<ServiceStats>>();
 
     /// Returns the callers and dependencies of a service.
-    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE] => data::<DependenciesJson>();
+    Get "/v3/console/rnacos/services/neighbours" getServiceDependencies [SERVICE] => v3_json::<DependenciesJson>();
 
     /// Returns the DNS name of a service, or the reason why it has none.
-    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE] => data::<ServiceDnsJson<'_>>();
+    Get "/v3/console/rnacos/services/dns" getServiceDnsName [SERVICE] => v3_json::<ServiceDnsJson<'_>>();
 
     /// Lists services that have lost their last instance without a deregistration.
     Get "/v3/console/rnacos/services/lost" listLostServices {
         Optional "fromMs": i64, "Start of the time range, as Unix time in milliseconds.";
-    } => data::<Vec<LossJson>>();
+    } => v3_json::<Vec<LossJson>>();
 
-    /// Dismisses the loss of a service.
-    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => data::<String>();
+    /// Dismisses the alert for a service that has lost all its instances.
+    Delete "/v3/console/rnacos/services/lost" dismissLostService [SERVICE] => v3_json::<String>();
 
-    /// Removes the instances that are retained because their proxy has failed, and returns their number.
-    Delete "/v3/console/rnacos/services/kept" dropRetainedInstances => data::<usize>();
+    /// Removes the instances that stayed registered after the proxy in front of their clients failed, and
+    /// returns their number.
+    Delete "/v3/console/rnacos/services/kept" dropRetainedInstances => v3_json::<usize>();
 
     /// Searches the instances of all services by address.
     Get "/v3/console/rnacos/machines" searchInstances {
-        Optional "address": String, "An address, or a part of one. Required unless `out` is true.";
-        Optional "exact": bool, "Whether the address must be complete.";
-        Optional "out": bool, "Only instances that were taken offline.";
+        Optional "address": String, "A full or partial instance address. Required unless `out` is true.";
+        Optional "exact": bool, "Whether the address must match exactly.";
+        Optional "out": bool, "Returns only instances that were taken offline.";
         Optional "warn": bool, "Adds the header `x-rnacos-warning` if the user may not read all services.";
-    } => data::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
+    } => v3_json::<Vec<InstanceWithHealthJson<'_, FoundInstanceJson<'_>>>>();
 
     /// Takes instances offline, or brings them online.
     Put "/v3/console/rnacos/instances" setInstancesEnabled {
-        Required "enabled": bool, "False takes the instances offline.";
-        Required "instances": Encoded<Vec<InstanceRefJson>>, "A JSON array of instances.";
-        Optional "seconds": u32, "Brings the instances online again after this time.";
-    } => data::<UpdatedInstancesJson>();
+        Required "enabled": bool, "Set to `false` to take the instances offline.";
+        Required "instances": JsonEncoded<Vec<InstanceRefJson>>, "A JSON array of the instances to update.";
+        Optional "seconds": u32, "Brings the instances online again after this many seconds.";
+    } => v3_json::<UpdatedInstancesJson>();
 
     /// Lists the members of the cluster.
-    Get "/v3/console/rnacos/members" listMembers => data::<Vec<MemberState>>();
+    Get "/v3/console/rnacos/members" listMembers => v3_json::<Vec<MemberState>>();
 
     /// Removes a member from the cluster.
     Delete "/v3/console/rnacos/members" removeMember {
-        Required "node": u64, "The ID of the node.";
-    } => data::<bool>();
+        Required "node": u64, "The ID of the node to remove.";
+    } => v3_json::<bool>();
 
     /// Transfers the leadership to a node.
     Post "/v3/console/rnacos/leader" transferLeadership {
-        Required "node": u64, "The ID of the node.";
-    } => data::<bool>();
+        Required "node": u64, "The ID of the node that becomes the leader.";
+    } => v3_json::<bool>();
 
     /// Returns the recent load of each node.
     Get "/v3/console/rnacos/trends" getTrends {
-        Optional "range": String, "`hour` (the default) or `day`.";
-    } => data::<Vec<NodeTrend>>();
+        Optional "range": String, "Time range: `hour` (the default) or `day`.";
+    } => v3_json::<Vec<NodeTrend>>();
 
     /// Lists the gRPC connections of all nodes.
-    Get "/v3/console/rnacos/clients" listClients [CLIENT_FILTER] => data::<ClusterClientsJson>();
+    Get "/v3/console/rnacos/clients" listClients [CLIENT_FILTER] => v3_json::<ClusterClientsJson>();
 
     /// Lists the gRPC connections of all nodes, grouped by process.
     Get "/v3/console/rnacos/clients/processes" listClientProcesses [CLIENT_FILTER, PAGE] {
-        Optional "id": String, "Only the process that has the connection with this ID.";
-    } => data::<ProcessPageJson>();
+        Optional "id": String, "Returns only the client process that owns the connection with this ID.";
+    } => v3_json::<ProcessPageJson>();
 
-    /// Lists the clients that caused the most load in the last minutes.
-    Get "/v3/console/rnacos/clients/busiest" listBusiestClients => data::<ClusterBusiestClients>();
+    /// Lists the clients that caused the most load in the last few minutes.
+    Get "/v3/console/rnacos/clients/busiest" listBusiestClients => v3_json::<ClusterBusiestClients>();
 
-    /// Lists the limits for clients.
-    Get "/v3/console/rnacos/limits" listLimits => data::<Vec<NumberedLimit>>();
+    /// Lists the rate and connection limits for clients.
+    Get "/v3/console/rnacos/limits" listLimits => v3_json::<Vec<NumberedLimit>>();
 
-    /// Adds a limit for clients.
+    /// Adds a rate or connection limit for clients.
     Post "/v3/console/rnacos/limits" createLimit {
         Optional "address": String, "The address or network to which the limit applies.";
         Optional "user": String, "The user to whom the limit applies.";
@@ -287,19 +298,19 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
         Optional "writes": u32, "Maximum number of writes per second.";
         Optional "connections": u32, "Maximum number of connections.";
         Optional "observe": bool, "Only counts violations, without enforcing the limit.";
-        Optional "seconds": u32, "Time until the limit expires.";
+        Optional "seconds": u32, "Number of seconds until the client limit expires.";
         Hidden "observes": bool, "An alias of `observe`.";
-    } => data::<CreatedLimitJson>();
+    } => v3_json::<CreatedLimitJson>();
 
-    /// Removes a limit.
+    /// Removes a client rate or connection limit.
     Delete "/v3/console/rnacos/limits" deleteLimit {
-        Required "number": u32, "The number of the limit.";
-    } => data::<bool>();
+        Required "number": u32, "The ID of the client limit.";
+    } => v3_json::<bool>();
 
     /// Downloads a backup.
     Get "/v3/console/rnacos/backup" downloadBackup {
-        Optional "secrets": bool, "False omits all secrets.";
-        Optional "users": bool, "False omits users, their permissions and the audit log.";
+        Optional "secrets": bool, "Set to `false` to omit all secrets from the backup.";
+        Optional "users": bool, "Set to `false` to omit users, their permissions and the audit log.";
     } => Response::Media("application/octet-stream");
 
     /// Downloads a backup, as in r-nacos.
@@ -308,96 +319,101 @@ pub(in crate::http) static OPERATIONS: &[Operation] = operations! {
     } => Response::Media("application/octet-stream");
 
     /// Returns the settings and results of the automatic backups of this node.
-    Get "/v3/console/rnacos/backups" getScheduledBackups => data::<ScheduledBackupsJson>();
+    Get "/v3/console/rnacos/backups" getScheduledBackups => v3_json::<ScheduledBackupsJson>();
 
     /// Lists webhooks.
-    Get "/v3/console/rnacos/webhooks" listWebhooks => data::<Vec<HookStatus>>();
+    Get "/v3/console/rnacos/webhooks" listWebhooks => v3_json::<Vec<HookStatus>>();
 
     /// Adds a webhook.
     Post "/v3/console/rnacos/webhooks" createWebhook [WEBHOOK_OPTIONS] {
-        Required "url": String, "The URL of the receiver.";
+        Required "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
-    } => data::<CreatedWebhookJson>();
+    } => v3_json::<CreatedWebhookJson>();
 
     /// Changes a webhook.
     Put "/v3/console/rnacos/webhooks" updateWebhook [WEBHOOK, WEBHOOK_OPTIONS] {
-        Optional "url": String, "The URL of the receiver.";
+        Optional "url": String, "The URL that receives the webhook requests.";
         Optional "name": String, "The name of the webhook.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Removes a webhook.
-    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => data::<bool>();
+    Delete "/v3/console/rnacos/webhooks" deleteWebhook [WEBHOOK] => v3_json::<bool>();
 
     /// Lists the recent delivery attempts of a webhook.
-    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => data::<Vec<DeliveryAttempt>>();
+    Get "/v3/console/rnacos/webhooks/deliveries" listWebhookDeliveries [WEBHOOK] => v3_json::<Vec<DeliveryAttempt>>();
 
-    /// Resumes deliveries after the server has stopped retrying.
+    /// Resumes webhook deliveries after the server has stopped retrying.
     Post "/v3/console/rnacos/webhooks/resume" resumeWebhook [WEBHOOK] {
-        Optional "skip": bool, "Skips the pending changes.";
-    } => data::<bool>();
+        Optional "skip": bool, "Skips the webhook events that have not been delivered yet.";
+    } => v3_json::<bool>();
 
-    /// Sends a test message, and returns the response of the receiver.
-    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => data::<ReceiverResponse>();
+    /// Sends a test message to a webhook, and returns the response of the receiver.
+    Post "/v3/console/rnacos/webhooks/test" testWebhook [WEBHOOK] => v3_json::<ReceiverResponse>();
 
-    /// Imports a list of items.
+    /// Imports a list of configs, services, users and other items from another registry.
     Post "/v3/console/rnacos/import" importItems (Vec<Item>) [IMPORT_OPTIONS] {
-        Optional "message": String, "A message for the history of the configs.";
-        Optional "source": String, "Address of the registry for which a sync base is recorded.";
-    } => data::<ImportResultsJson>();
+        Optional "message": String, "The change message recorded in the config history.";
+        Optional "source": String,
+            "Address of the source registry, under which the checksums of imported items are recorded.";
+    } => v3_json::<ImportResultsJson>();
 
     /// Returns the running or latest import job, or null if there was none.
-    Get "/v3/console/rnacos/import/job" getImportJob => data::<Option<JobStatus>>();
+    Get "/v3/console/rnacos/import/job" getImportJob => v3_json::<Option<JobStatus>>();
 
     /// Starts an import from another registry.
     Post "/v3/console/rnacos/import/job" startImportJob [IMPORT_OPTIONS] {
         Required "from": String, "`nacos` or `r-nacos`.";
-        Optional "url": String, "Address of the source. Required unless there is a file.";
-        Upload "file": String, "An r-nacos transfer file.";
-        Optional "remoteUser": String, "User in the source.";
-        Optional "remotePassword": String, "Password in the source.";
+        Optional "url": String, "URL of the source registry. Required unless a file is uploaded.";
+        Upload "file": String, "A file exported from the r-nacos console.";
+        Optional "remoteUser": String, "User name for the source registry.";
+        Optional "remotePassword": String, "Password for the source registry.";
         Optional "remoteToken": String, "An access token of Nacos, or the backup token of r-nacos.";
         Optional "namespaces": String, "Comma-separated namespace IDs. The default is all namespaces.";
-        Optional "users": bool, "False omits users, roles and permissions.";
+        Optional "users": bool, "Set to `false` to omit users, roles and permissions.";
         Optional "decrypt": bool, "Decrypts encrypted configs.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
     /// Cancels the import job. Data that was already written is kept.
-    Delete "/v3/console/rnacos/import/job" cancelImportJob => data::<bool>();
+    Delete "/v3/console/rnacos/import/job" cancelImportJob => v3_json::<bool>();
 
-    /// Returns the sync with a remote registry and its progress, or null if there is none.
-    Get "/v3/console/rnacos/follow" getSync => data::<Option<SyncStatus>>();
+    /// Returns the registry sync task and its progress, or null if there is none.
+    Get "/v3/console/rnacos/follow" getSync => v3_json::<Option<SyncStatus>>();
 
     /// Starts a sync with a remote registry.
-    Post "/v3/console/rnacos/follow" startSync [SYNC] => data::<bool>();
+    Post "/v3/console/rnacos/follow" startSync [SYNC] => v3_json::<bool>();
 
-    /// Previews the initial writes of a sync.
-    Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => data::<Preview>();
+    /// Previews what a new sync with a remote registry would write initially.
+    Post "/v3/console/rnacos/follow/plan" planSync [SYNC] => v3_json::<Preview>();
 
-    /// Pauses or resumes the sync, confirms pending removals, or dismisses contents that lost a conflict.
+    /// Pauses or resumes the registry sync, confirms pending deletions, or discards the config versions
+    /// overwritten in conflicts.
     Put "/v3/console/rnacos/follow" controlSync {
         Required "action": String, "`pause`, `resume`, `confirm` or `dismiss`.";
-    } => data::<bool>();
+    } => v3_json::<bool>();
 
-    /// Ends the sync, unless clients still use the remote registry.
+    /// Ends the registry sync, unless clients still use the remote registry.
     Delete "/v3/console/rnacos/follow" finishSync {
-        Optional "force": bool, "Ends the sync without any check.";
-    } => data::<SyncEndJson>();
+        Optional "force": bool,
+            "Ends the sync even if the remote registry still has clients, differs or is unreachable.";
+    } => v3_json::<SyncEndJson>();
 
     /// Lists the clients that still use the remote registry.
-    Get "/v3/console/rnacos/follow/remaining" listRemainingClients => data::<Vec<RemainingClient>>();
+    Get "/v3/console/rnacos/follow/remaining" listRemainingClients => v3_json::<Vec<RemainingClient>>();
 
-    /// Returns what another site needs before it copies from this one.
-    Get "/v3/console/rnacos/follow/site" getSite => data::<SiteInfo>();
+    /// Returns the information that another rnacos cluster needs before it replicates from this cluster.
+    Get "/v3/console/rnacos/follow/site" getSite => v3_json::<SiteInfo>();
 
-    /// Returns the sync base.
-    Get "/v3/console/rnacos/follow/base" getSyncBase => data::<Vec<Row>>();
+    /// Returns the MD5s that each item had when it was last synced with a remote registry.
+    Get "/v3/console/rnacos/follow/base" getSyncBase => v3_json::<Vec<LastSyncedJson>>();
 
-    /// Stores or removes entries of the sync base.
-    Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<Row>) => data::<bool>();
+    /// Stores or removes the MD5s that items had when they were last synced with a remote registry.
+    Post "/v3/console/rnacos/follow/base" updateSyncBase (Vec<LastSyncedJson>) => v3_json::<bool>();
 
-    /// Moves entries of the sync base to another registry address.
+    /// Reassigns the last-synced state of items to another remote registry address.
     Put "/v3/console/rnacos/follow/base" mergeSyncBases {
-        Required "source": String, "Address of the registry.";
-        Required "aliases": String, "Comma-separated registry IDs whose entries are moved.";
-    } => data::<bool>();
+        Required "source": String,
+            "Address of the remote registry to which the last-synced state is reassigned.";
+        Required "aliases": String,
+            "Comma-separated IDs of the registries whose last-synced state is reassigned.";
+    } => v3_json::<bool>();
 };

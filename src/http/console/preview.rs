@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::find::{excludes_ai_configs, namespaces, optional_namespace};
+use super::find::{excludes_ai_configs, namespaces_to_search, optional_namespace};
 use super::keys::ConfigKeyJson;
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
-use crate::http::pages::{PageJson, page_v3};
+use crate::http::pagination::{PageJson, parse_page_v3};
 use crate::http::routes::{Call, Route, rows};
 use crate::service::config::preview::ConfigDifference;
 use domain::access::{Action, Kind, Resource};
@@ -21,11 +21,11 @@ use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 listeners;
-    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 denied_writes;
+    Get  "/v3/admin/cs/config/listener/clients" ConfigRead Log     V3 list_listeners;
+    Post "/v3/admin/cs/config/rights"           Checked    Log     V3 list_unwritable_configs;
     Get  "/v3/console/rnacos/configs/compared"  ConfigList Log     V3 compare_namespaces;
     Get  "/v3/console/rnacos/configs/deleted"   ConfigList Log     V3 list_deleted_configs;
-    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 listeners;
+    Get  "/v3/console/rnacos/configs/listeners" ConfigRead Log     V3 list_listeners;
     Put  "/v3/console/rnacos/configs/listeners" ConfigWrite Log    V3 notify_outdated_listeners;
     Get  "/v3/console/rnacos/configs/reach"     ConfigRead Nothing V3 matching_gray_clients;
     Get  "/v3/console/rnacos/configs/rights"    ConfigRead Log     V3 config_permissions;
@@ -37,7 +37,7 @@ fn required_param<'a>(params: &'a Params<'_>, name: &'static str) -> Result<&'a 
 }
 
 fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
-    let page = page_v3(&call.params)?;
+    let page = parse_page_v3(&call.params)?;
     let from = NamespaceId::from(Some(required_param(&call.params, "from")?));
     let to = NamespaceId::from(Some(required_param(&call.params, "to")?));
     let (seen_from, seen_to) = (
@@ -51,7 +51,7 @@ fn compare_namespaces(call: Call<'_>) -> Result<HandlerOutput> {
         let differing = page.paginate(all);
         list.reply(NamespaceDiffJson {
             equal,
-            differing: PageJson::lazy(&differing, diff_json),
+            differing: PageJson::with_lazy_items(&differing, diff_json),
         })
     })
 }
@@ -78,7 +78,7 @@ pub(super) struct ConfigDifferenceJson<'a> {
     to: Option<ComparedVersionJson>,
 }
 
-/// One side of a comparison.
+/// The version of a config in one of the two compared namespaces.
 #[derive(Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -104,7 +104,7 @@ fn diff_json(found: &ConfigDifference) -> ConfigDifferenceJson<'_> {
 }
 
 fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
-    let (page, one) = (page_v3(&call.params)?, optional_namespace(&call.params));
+    let (page, one) = (parse_page_v3(&call.params)?, optional_namespace(&call.params));
     let (visible, without_ai) = (
         call.visibility_filter(Kind::Config, one.as_ref())?,
         excludes_ai_configs(&call.params)?,
@@ -112,10 +112,10 @@ fn list_deleted_configs(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_with_list(move |services, list| {
         let mut all = services
             .configs
-            .deleted_configs(&namespaces(services, one), &visible)?;
+            .deleted_configs(&namespaces_to_search(services, one), &visible)?;
         all.retain(|row| !(without_ai && is_internal_ai_config(row.key.group(), &row.attributes)));
         let deleted = page.paginate(all);
-        list.reply(PageJson::lazy(&deleted, deleted_config_json))
+        list.reply(PageJson::with_lazy_items(&deleted, deleted_config_json))
     })
 }
 
@@ -140,8 +140,8 @@ fn deleted_config_json(row: &ConfigHistoryRow) -> DeletedConfigJson<'_> {
 
 /// Clients that listen to a config, and whether they have the newest version. Lists up to `first` of them, outdated
 /// ones first.
-fn listeners(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+fn list_listeners(call: Call<'_>) -> Result<HandlerOutput> {
+    let key = call.config_key()?;
     let first = call.params.number("first", "int")?.unwrap_or(usize::MAX);
     let services = Arc::clone(call.services);
     call.reply_async(async move {
@@ -160,9 +160,9 @@ pub(super) struct NotifiedListenersJson {
     count: usize,
 }
 
-/// Notifies again the clients that do not have the newest version.
+/// Resends the change notification to clients that do not have the latest version.
 fn notify_outdated_listeners(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let services = Arc::clone(call.services);
     call.reply_async(async move {
         let count = services.configs.listeners.notify_outdated_listeners(&key).await;
@@ -177,18 +177,18 @@ pub(super) struct ConfigPermissionsJson {
     write: bool,
     /// Number of approvals that a change requires.
     approvals: u32,
-    /// Whether the user may make emergency changes.
+    /// Whether the user may bypass the required approvals in an emergency.
     emergency: bool,
 }
 
 /// The user's permissions on a config, other than read.
 fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let write = call
         .check_permission(&Resource::config(&key), Action::Write)
         .is_ok();
     let proposals = &call.services.proposals;
-    let emergency = proposals.can_bypass_approval(&call.who);
+    let emergency = proposals.can_bypass_approval(&call.identity);
     call.reply(ConfigPermissionsJson {
         write,
         approvals: proposals.required_approvals(&key),
@@ -196,9 +196,9 @@ fn config_permissions(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-/// Returns those of the given configs that the user may not write, for tools that write in bulk. `configs` is a JSON
-/// list of pairs of group and Data ID. The configs need not exist.
-fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
+/// Returns the subset of the given configs that the user may not write, for tools that write in bulk.
+/// `configs` is a JSON list of pairs of group and Data ID. The configs need not exist.
+fn list_unwritable_configs(call: Call<'_>) -> Result<HandlerOutput> {
     let namespace = call.params.namespace().map(str::trim);
     domain::model::validate::namespace_id(namespace.unwrap_or_default())
         .map_err(|invalid| Error::Illegal(invalid.to_string()))?;
@@ -209,18 +209,18 @@ fn denied_writes(call: Call<'_>) -> Result<HandlerOutput> {
                 "configs must be a JSON array of groups and Data IDs: {error}"
             ))
         })?;
-    let mut refused = named;
-    refused.retain(|(group, data_id)| {
+    let mut rejected = named;
+    rejected.retain(|(group, data_id)| {
         let key = ConfigKey::new(&namespace, group, data_id);
         call.check_permission(&Resource::config(&key), Action::Write)
             .is_err()
     });
-    call.reply(refused)
+    call.reply(rejected)
 }
 
-/// Clients that a gray version with this rule would reach.
+/// Lists the listeners that the gray rule in the request would match.
 fn matching_gray_clients(call: Call<'_>) -> Result<HandlerOutput> {
-    let key = call.config()?;
+    let key = call.config_key()?;
     let kind = required_param(&call.params, "grayType")?.to_owned();
     let of_nacos = required_param(&call.params, "grayMatchRuleExp");
     let expression = of_nacos

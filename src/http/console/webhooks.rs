@@ -7,36 +7,37 @@ use serde::Serialize;
 use crate::http::form::{self, Params};
 use crate::http::handler_output::HandlerOutput;
 use crate::http::routes::{Call, Route, rows};
-use crate::service::webhooks::{Format, HookChange, Language, WebhookFilter};
+use crate::service::webhooks::{Format, WebhookUpdate, Language, WebhookFilter};
 use engine::error::{Error, Result};
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
     Get    "/v3/console/rnacos/webhooks"        Operator      Log V3 list;
     Post   "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 add;
-    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 change;
+    Put    "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 update_webhook;
     Delete "/v3/console/rnacos/webhooks"        OperatorWrite Leader V3 remove;
-    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 deliveries;
+    Get    "/v3/console/rnacos/webhooks/deliveries" Operator  Log V3 list_deliveries;
     Post   "/v3/console/rnacos/webhooks/resume" OperatorWrite Leader V3 resume;
-    Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 test;
+    Post   "/v3/console/rnacos/webhooks/test"   OperatorWrite Log V3 send_test_message;
 };
 
 fn list(call: Call<'_>) -> Result<HandlerOutput> {
     call.reply_blocking(|services| services.operation.webhooks.all())
 }
 
-fn deliveries(call: Call<'_>) -> Result<HandlerOutput> {
-    let (number, services) = (webhook_number(&call.params)?, Arc::clone(call.services));
+fn list_deliveries(call: Call<'_>) -> Result<HandlerOutput> {
+    let (number, services) = (webhook_id_param(&call.params)?, Arc::clone(call.services));
     call.reply_async(async move { services.operation.webhooks.deliveries(number).await })
 }
 
-fn webhook_number(params: &Params<'_>) -> Result<u32> {
-    form::number(params.required("number")?, "int")
+fn webhook_id_param(params: &Params<'_>) -> Result<u32> {
+    form::parse_numeric_param(params.required("number")?, "int")
 }
 
-/// Parameters: `name`, `url`, `secret`, `form` (`plain`, `dingtalk`, `feishu`, `wecom` or `slack`), `language` (`en`
-/// or `zh`), `on`, and `filter`, a JSON object with `kinds`, `namespaceId`, `groupName` and `dataId`.
-fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
+/// Parses a webhook's settings from the parameters `name`, `url`, `secret`, `form` (`plain`, `dingtalk`,
+/// `feishu`, `wecom` or `slack`), `language` (`en` or `zh`), `on`, and `filter`, a JSON object with `kinds`,
+/// `namespaceId`, `groupName` and `dataId`.
+fn parse_webhook_settings(params: &Params<'_>) -> Result<WebhookUpdate> {
     let text = |name| params.get(name).map(str::to_owned);
     let form = params.get("form").map(|name| {
         Format::from_name(name).ok_or_else(|| {
@@ -53,14 +54,14 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
         serde_json::from_str::<WebhookFilter>(filter)
             .map_err(|error| Error::Invalid(format!("filter must be a JSON object: {error}")))
     });
-    Ok(HookChange {
+    Ok(WebhookUpdate {
         name: text("name"),
         url: text("url"),
         secret: text("secret"),
-        form: form.transpose()?,
+        format: form.transpose()?,
         language: language.transpose()?,
         filter: filter.transpose()?,
-        is_on: params.flag("on")?,
+        is_enabled: params.flag("on")?,
     })
 }
 
@@ -69,13 +70,13 @@ fn requested_hook_change(params: &Params<'_>) -> Result<HookChange> {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub(super) struct CreatedWebhookJson {
     number: u32,
-    /// The key for signatures, which cannot be retrieved later.
+    /// The signing secret, which cannot be retrieved later.
     secret: String,
 }
 
 /// Adds a webhook. Only this response contains the secret.
 fn add(call: Call<'_>) -> Result<HandlerOutput> {
-    let change = requested_hook_change(&call.params)?;
+    let change = parse_webhook_settings(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.reply_async(async move {
         let (number, secret) = services.operation.webhooks.add(change, &caller).await?;
@@ -83,10 +84,10 @@ fn add(call: Call<'_>) -> Result<HandlerOutput> {
     })
 }
 
-fn change(call: Call<'_>) -> Result<HandlerOutput> {
+fn update_webhook(call: Call<'_>) -> Result<HandlerOutput> {
     let (number, change) = (
-        webhook_number(&call.params)?,
-        requested_hook_change(&call.params)?,
+        webhook_id_param(&call.params)?,
+        parse_webhook_settings(&call.params)?,
     );
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
@@ -96,7 +97,7 @@ fn change(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 fn remove(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+    let number = webhook_id_param(&call.params)?;
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
         async move { services.operation.webhooks.remove(number, &caller).await },
@@ -104,9 +105,10 @@ fn remove(call: Call<'_>) -> Result<HandlerOutput> {
     )
 }
 
-/// Resumes delivery after the server has given up. With `skip=true`, pending changes are skipped.
+/// Resumes webhook delivery after the server has stopped retrying. With `skip=true`, pending changes are
+/// skipped.
 fn resume(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+    let number = webhook_id_param(&call.params)?;
     let skips = call.params.flag("skip")?.unwrap_or(false);
     let (services, caller) = (Arc::clone(call.services), call.caller());
     call.await_and_reply_success(
@@ -116,8 +118,8 @@ fn resume(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// Sends a test message and returns the receiver's response.
-fn test(call: Call<'_>) -> Result<HandlerOutput> {
-    let number = webhook_number(&call.params)?;
+fn send_test_message(call: Call<'_>) -> Result<HandlerOutput> {
+    let number = webhook_id_param(&call.params)?;
     let services = Arc::clone(call.services);
     call.reply_async(async move { services.operation.webhooks.send_test_message(number).await })
 }

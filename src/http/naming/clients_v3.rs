@@ -12,15 +12,15 @@ use engine::error::Result;
 
 #[rustfmt::skip]
 pub(super) static ROWS: &[Route] = rows! {
-    Get "/v3/admin/ns/client"                         Operator Nothing V3 detail;
+    Get "/v3/admin/ns/client"                         Operator Nothing V3 get_client;
     Get "/v3/admin/ns/client/publish/list"            Operator Nothing V3 list_published_instances;
     Get "/v3/admin/ns/client/subscribe/list"          Operator Nothing V3 list_subscribed_services;
-    Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 publishers;
-    Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 subscribers;
+    Get "/v3/admin/ns/client/service/publisher/list"  Operator Nothing V3 list_publishers;
+    Get "/v3/admin/ns/client/service/subscriber/list" Operator Nothing V3 list_subscribers;
 };
 
-/// GET: a client.
-fn detail(call: Call<'_>) -> Result<HandlerOutput> {
+/// GET: returns the details of one client.
+fn get_client(call: Call<'_>) -> Result<HandlerOutput> {
     query_one_client(&call, |services, id| {
         Ok(client_json(&services.naming.subscribers.client_view(id)?))
     })
@@ -28,7 +28,8 @@ fn detail(call: Call<'_>) -> Result<HandlerOutput> {
 
 fn client_json(client: &NamingClientView) -> Value {
     let who = client.connection.as_ref().and_then(Option::as_ref);
-    // If the client's node does not respond, only the ID is known. It consists of time, address and port.
+    // If the client's node does not respond, only the connection ID is known. It consists of time, address
+    // and port.
     let mut place = client.id.split('_').skip(1);
     let is_connection = client.connection.is_some();
     let ip = who.map(|who| who.ip.to_string());
@@ -88,8 +89,8 @@ fn service_entry_json(service: &ServiceKey, publisher: Value, subscriber: Value)
 }
 
 /// GET `/service/publisher/list`: clients that have registered an instance.
-fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+fn list_publishers(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key_with_spring_errors()?;
     let ip = call.params.get("ip").filter(|ip| !ip.trim().is_empty());
     let found = call.services.naming.subscribers.service_publishers(
         &service,
@@ -103,8 +104,8 @@ fn publishers(call: Call<'_>) -> Result<HandlerOutput> {
 }
 
 /// GET `/service/subscriber/list`: subscribers of a service on this node.
-fn subscribers(call: Call<'_>) -> Result<HandlerOutput> {
-    let service = call.service_with_spring_errors()?;
+fn list_subscribers(call: Call<'_>) -> Result<HandlerOutput> {
+    let service = call.service_key_with_spring_errors()?;
     let port = subscriber_port_filter(&call.params)?;
     let found = call
         .services

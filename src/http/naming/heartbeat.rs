@@ -9,7 +9,7 @@ use serde_json::value::RawValue;
 
 use super::admission::check_no_forwarding_loop;
 use super::metadata;
-use super::params::{flag_with_aliases, parse_number, port};
+use super::params::{flag_with_aliases, instance_port, parse_number};
 use crate::http::form::Params;
 use crate::http::handler_output::HandlerOutput;
 use crate::http::reply::{self, JSON, Reply};
@@ -31,10 +31,11 @@ const HEARTBEAT_ACCEPTED_CODE: u32 = 10_200;
 /// Result code: the instance is unknown, and the client must register it.
 const UNKNOWN_INSTANCE_CODE: u32 = 20_404;
 
-/// Handles a light or a full heartbeat. The response is the same object in all API versions.
+/// Handles a heartbeat with (full) or without (light) the instance's details. The response is the same object
+/// in all API versions.
 fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
     let (services, params) = (call.services, &call.params);
-    let service = call.service()?;
+    let service = call.service_key()?;
     let (endpoint, full) = parse_heartbeat(params, services.naming.registry.metadata_length_max())?;
     check_no_forwarding_loop(services, call.request, &service)?;
     if flag_with_aliases(params, &["ephemeral"]) == Some(false) {
@@ -59,7 +60,7 @@ fn handle_heartbeat(call: Call<'_>) -> Result<HandlerOutput> {
 pub(in crate::http) fn is_for_registered_instance(call: &Call<'_>) -> bool {
     let registry = &call.services.naming.registry;
     let named = call
-        .service()
+        .service_key()
         .ok()
         .zip(parse_heartbeat(&call.params, registry.metadata_length_max()).ok());
     named
@@ -80,7 +81,7 @@ fn heartbeat_reply(services: &Services, interval_ms: Option<u64>) -> Reply {
 
 /// The instance in a request and, for a full heartbeat, its description.
 fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint, Option<Instance>)> {
-    let port = port(params)?.unwrap_or(0);
+    let port = instance_port(params)?.unwrap_or(0);
     let ip = params.get("ip").unwrap_or_default();
     let cluster = params
         .first_present(&["clusterName", "cluster"])
@@ -94,7 +95,7 @@ fn parse_heartbeat(params: &Params<'_>, metadata_max: usize) -> Result<(Endpoint
     match params.get("beat").filter(|beat| !beat.trim().is_empty()) {
         None => Ok((place.endpoint()?, None)),
         Some(beat) => {
-            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.check(metadata_max)?;
+            let (endpoint, instance) = parse_full_heartbeat(beat, cluster)?.validate(metadata_max)?;
             Ok((endpoint, Some(instance)))
         }
     }
@@ -164,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn full_heartbeat_is_self_contained() {
+    fn full_heartbeat_needs_no_other_parameters() {
         let json =
             r#"{"ip":"10.0.0.2","port":81,"cluster":"c","weight":2,"metadata":{"a":"b"},"rt":1.5,"ak":null}"#;
         let (endpoint, full) = parse_heartbeat_query(&format!("ip=10.0.0.1&port=80&beat={json}")).unwrap();

@@ -40,8 +40,8 @@ pub(super) struct InstanceJson<'a> {
     /// The ID generator. As in the Java server, it is omitted if the instance has metadata that does not set one.
     #[serde(skip_serializing_if = "Option::is_none")]
     instance_id_generator: Option<&'a str>,
-    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only for
-    /// instances synced from that registry.
+    /// Address of the remote registry in which the instance is registered. Only shown to operators, and only
+    /// for instances mirrored from that registry.
     #[serde(skip_serializing_if = "Option::is_none")]
     site: Option<&'a str>,
 }
@@ -71,7 +71,7 @@ impl<'a> InstanceJson<'a> {
     }
 
     /// An instance as shown to operators. `site` is the address of the remote registry that this cluster syncs with.
-    pub(super) fn with_site(
+    pub(super) fn with_remote_registry(
         service: &'a ServiceKey,
         found: &'a ListedInstance,
         site: Option<&'a str>,
@@ -84,7 +84,7 @@ impl<'a> InstanceJson<'a> {
 }
 
 impl InstanceJson<'_> {
-    /// The v3 format, which has no ID.
+    /// Removes the instance ID, which the API v3 format omits.
     pub(super) fn without_id(self) -> Self {
         InstanceJson {
             instance_id: None,
@@ -154,7 +154,7 @@ pub(in crate::http) struct InstanceWithHealthJson<'a, Instance> {
 }
 
 /// A service's selector as JSON. If it is blank, returns the selector that accepts all clients.
-pub(super) fn selector(text: &str) -> Value {
+pub(super) fn selector_json(text: &str) -> Value {
     let set: Option<Value> = serde_json::from_str(text).ok();
     match set {
         Some(Value::Object(mut fields)) if fields.contains_key("type") => {
@@ -167,7 +167,7 @@ pub(super) fn selector(text: &str) -> Value {
     }
 }
 
-/// The health checker of a cluster as it was set.
+/// The health checker of a service's cluster as JSON, as it was configured.
 pub(super) fn health_checker_json(cluster: &ClusterMetadata) -> Value {
     let set = serde_json::from_str(&cluster.checker).ok();
     set.unwrap_or_else(|| serde_json::json!({"type": "TCP"}))
@@ -181,10 +181,10 @@ mod tests {
     #[test]
     fn selectors_include_context_type() {
         let none = json!({"type": "none", "contextType": "NONE"});
-        assert_eq!(selector(""), none);
-        assert_eq!(selector("nonsense"), none);
-        assert_eq!(selector(r#"{"type":"none"}"#), none);
+        assert_eq!(selector_json(""), none);
+        assert_eq!(selector_json("nonsense"), none);
+        assert_eq!(selector_json(r#"{"type":"none"}"#), none);
         let label = json!({"type": "label", "expression": "x", "contextType": "CMDB"});
-        assert_eq!(selector(r#"{"type":"label","expression":"x"}"#), label);
+        assert_eq!(selector_json(r#"{"type":"label","expression":"x"}"#), label);
     }
 }

@@ -21,7 +21,7 @@ use tokio::time::timeout;
 
 use super::Port;
 use super::listener::ACCEPT_RETRY_DELAY;
-use crate::http::cluster::operation::probe_while_starting;
+use crate::http::cluster::monitoring::startup_probe_reply;
 use crate::http::reply::{self, Reply, TEXT};
 use crate::http::router::{self, RouteMatch};
 use engine::error::Error;
@@ -44,23 +44,23 @@ const CLIENT_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The startup state of a node, as seen by its HTTP ports.
 #[derive(Debug)]
-pub struct Startup {
-    /// Why the node does not serve yet, as a sentence for operators; `None` once it does.
+pub struct StartupState {
+    /// Why the node is not ready yet, as a message for operators; `None` once it has started.
     reason: watch::Sender<Option<String>>,
     /// Tasks of connections that arrived during startup. Each ends within its timeouts.
     tasks: Shutdown,
 }
 
-impl Default for Startup {
-    fn default() -> Startup {
-        Startup {
+impl Default for StartupState {
+    fn default() -> StartupState {
+        StartupState {
             reason: watch::Sender::new(Some(String::new())),
             tasks: Shutdown::new(),
         }
     }
 }
 
-impl Startup {
+impl StartupState {
     /// Records what the node is currently doing or waiting for.
     pub fn set_status(&self, reason: &str) {
         self.reason.send_replace(Some(reason.to_owned()));
@@ -97,7 +97,7 @@ impl HttpAcceptor {
         }
     }
 
-    /// The next connection of a node that has started. Cancel safe.
+    /// Accepts the next connection, once the node has started. Cancel safe.
     pub(super) async fn accept(&mut self) -> io::Result<AcceptedHttpSocket> {
         tokio::select! {
             biased;
@@ -110,7 +110,7 @@ impl HttpAcceptor {
     ///
     /// # Cancel safety
     /// If the future is dropped, accepted connections still get a response or are admitted.
-    pub async fn serve_probes(&self, startup: &Startup, tls: Option<&Arc<Tls>>) -> Infallible {
+    pub async fn serve_probes(&self, startup: &StartupState, tls: Option<&Arc<Tls>>) -> Infallible {
         loop {
             let permit = Arc::clone(&self.connections).acquire_owned().await;
             let Ok(accepted) = self.listener.accept().await else {
@@ -171,11 +171,11 @@ impl EarlyConnection {
     }
 }
 
-/// Whether these first bytes of a request are those of a probe.
+/// Whether the first bytes of a request identify it as a health probe.
 fn is_probe(head: &[u8]) -> bool {
     let head = String::from_utf8_lossy(head);
     let path = head.split([' ', '?']).nth(1).unwrap_or_default();
-    matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if probe_while_starting(route, "").is_some())
+    matches!(router::find(&Method::GET, path), RouteMatch::Route(_, route, _) if startup_probe_reply(route, "").is_some())
 }
 
 /// Responds to one request and closes the connection.
@@ -195,8 +195,8 @@ async fn respond_and_close(stream: impl AsyncRead + AsyncWrite + Unpin, reason: 
 
 fn startup_reply(method: &Method, path: &str, reason: &str) -> Reply {
     match router::find(method, path) {
-        RouteMatch::Route(_, route, _) => probe_while_starting(route, reason)
-            .unwrap_or_else(|| route.dialect.render(&Error::Unavailable(reason.to_owned()))),
+        RouteMatch::Route(_, route, _) => startup_probe_reply(route, reason)
+            .unwrap_or_else(|| route.dialect.render_error(&Error::Unavailable(reason.to_owned()))),
         _ => reply::reply(StatusCode::SERVICE_UNAVAILABLE, Some(TEXT), reason.to_owned()),
     }
 }

@@ -6,7 +6,7 @@ use http::HeaderMap;
 
 use domain::model::Subnet;
 
-/// Information about the client of a request, apart from its connection.
+/// What forwarding headers and the list of trusted proxies say about the origin of a request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(in crate::http) enum ProxyInfo {
     /// No trusted proxies are configured. Forwarding headers are used but not trusted.
@@ -16,11 +16,11 @@ pub(in crate::http) enum ProxyInfo {
     /// A trusted proxy has opened the connection and reports this address of the client.
     Forwarded(IpAddr),
     /// A trusted address opened the connection without a forwarding header: a NAT gateway.
-    Translated,
+    Nat,
 }
 
 impl ProxyInfo {
-    /// Reads the headers of a request from `peer`.
+    /// Reads the forwarding headers of a request from `peer`.
     pub(in crate::http) fn from_headers(headers: &HeaderMap, peer: IpAddr, trusted: &[Subnet]) -> ProxyInfo {
         if trusted.is_empty() {
             return ProxyInfo::Unchecked;
@@ -60,7 +60,7 @@ impl ProxyInfo {
                 break;
             }
         }
-        client.map_or(ProxyInfo::Translated, ProxyInfo::Forwarded)
+        client.map_or(ProxyInfo::Nat, ProxyInfo::Forwarded)
     }
 }
 
@@ -117,11 +117,8 @@ mod tests {
             of("10.0.0.1", &[("x-forwarded-for", "nonsense, 10.0.0.2")]),
             client("10.0.0.2")
         );
-        assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Translated);
-        assert_eq!(
-            of("10.0.0.1", &[("x-forwarded-for", "unknown")]),
-            ProxyInfo::Translated
-        );
+        assert_eq!(of("10.0.0.1", &[]), ProxyInfo::Nat);
+        assert_eq!(of("10.0.0.1", &[("x-forwarded-for", "unknown")]), ProxyInfo::Nat);
         assert_eq!(
             ProxyInfo::from_headers(&HeaderMap::new(), IpAddr::from([10, 0, 0, 1]), &[]),
             ProxyInfo::Unchecked

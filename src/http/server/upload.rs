@@ -43,8 +43,8 @@ pub(super) fn is_file_upload(route: Option<&Route>, headers: &HeaderMap) -> bool
         && declared_length(headers).is_none_or(|bytes| bytes > DISK_UPLOAD_THRESHOLD_BYTES)
 }
 
-/// Receives a body. Returns the form without the file, and the file.
-pub(super) async fn receive(
+/// Receives a multipart body and writes its file to disk. Returns the form without the file, and the file.
+pub(super) async fn receive_upload(
     services: &Services,
     mut body: Incoming,
     headers: &HeaderMap,
@@ -93,7 +93,7 @@ pub(super) async fn receive(
         }
         if waiting.len() >= WRITE_CHUNK_BYTES {
             bytes += waiting.len();
-            (file, waiting) = write(file, waiting).await.map_err(|error| failed(&error))?;
+            (file, waiting) = write_chunk(file, waiting).await.map_err(|error| failed(&error))?;
         }
         if body.is_end_stream() {
             break;
@@ -101,12 +101,12 @@ pub(super) async fn receive(
     }
     let rest = cutter.finish(&mut waiting);
     bytes += waiting.len();
-    (file, _) = write(file, waiting).await.map_err(|error| failed(&error))?;
+    (file, _) = write_chunk(file, waiting).await.map_err(|error| failed(&error))?;
     Ok((rest.into(), Upload::new(file, bytes as u64)))
 }
 
-/// Writes on a blocking thread. Returns the file and the emptied buffer.
-async fn write(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
+/// Writes a chunk of the upload on a blocking thread. Returns the file and the emptied buffer.
+async fn write_chunk(mut file: File, mut bytes: Vec<u8>) -> io::Result<(File, Vec<u8>)> {
     let written = tokio::task::spawn_blocking(move || {
         file.write_all(&bytes)?;
         bytes.clear();

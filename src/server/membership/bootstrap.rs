@@ -12,8 +12,8 @@ use raft::{Boot, Change, Incarnation, Member, NodeId};
 use tokio::time::Instant;
 
 use super::formation::{BOOTSTRAP_PEER_WAIT, is_permanent_error};
-use super::peers::Peers;
-use crate::http::Startup;
+use super::peers::PeerHandler;
+use crate::http::StartupState;
 use domain::model::address;
 use engine::clock;
 use engine::cluster::{
@@ -21,20 +21,20 @@ use engine::cluster::{
     HandshakeError, HandshakeRejection, Identity, LocalIdentity, PeerClient, PeerServer,
 };
 use engine::error::with_causes;
-use engine::listener::{Listener, ListenerSettings, Unimplemented};
+use engine::listener::{Listener, ListenerSettings, UnimplementedHandler};
 use engine::settings;
 use engine::shutdown::Shutdown;
 
 /// Timeout for the connection and handshake with one node.
 const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Timeout for a response. A membership change takes up to 10 s.
+/// Timeout for another node's response. A membership change takes up to 10 s.
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(12);
 
-/// Delay between rounds.
+/// Delay between rounds of probing the configured nodes.
 const ROUND_DELAY: Duration = Duration::from_millis(300);
 
-/// Interval of log lines about missing nodes.
+/// Interval between log lines about configured nodes that have not responded.
 const LOG_INTERVAL: Duration = Duration::from_secs(5);
 
 /// The decision whether this node bootstraps or joins.
@@ -46,17 +46,17 @@ pub(crate) enum BootstrapDecision {
     Member(String),
 }
 
-/// State of one node of the list.
+/// The probed state of a node in `RNACOS_RAFT_MEMBERS`.
 enum NodeState {
-    Cluster,
-    Nothing,
-    Silence(String),
+    InCluster,
+    NoCluster,
+    Unreachable(String),
 }
 
 /// Listens on the peer port while this node is not part of a cluster. It responds that there is no cluster, and detects
 /// existing clusters that list this node.
 pub(crate) struct BootstrapListener {
-    pub(crate) peers: Arc<Peers>,
+    pub(crate) peers: Arc<PeerHandler>,
     shutdown: Shutdown,
     port: ListenerSettings,
 }
@@ -77,11 +77,11 @@ impl BootstrapListener {
             boot: Boot(0),
             feature_level,
             address: settings.node_address.clone(),
-            ..Identity::operator()
+            ..Identity::for_cli_command()
         });
-        let peers = Peers::new(local.clone());
+        let peers = PeerHandler::new(local.clone());
         let server = PeerServer::new(local, token.clone(), peers.clone(), None, shutdown.clone());
-        grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(Unimplemented), &shutdown);
+        grpc.serve_until_shutdown(Some(Arc::new(server)), Arc::new(UnimplementedHandler), &shutdown);
         BootstrapListener {
             peers,
             shutdown,
@@ -89,7 +89,7 @@ impl BootstrapListener {
         }
     }
 
-    /// Stops listening and returns the port.
+    /// Stops listening and returns the socket of the peer port.
     pub(crate) async fn close(self) -> anyhow::Result<Listener> {
         self.shutdown.begin();
         self.shutdown.wait_for_tasks(Duration::from_secs(1)).await;
@@ -104,9 +104,9 @@ impl BootstrapListener {
 pub(crate) async fn decide_bootstrap(
     settings: &settings::Cluster,
     token: &ClusterToken,
-    peers: &Peers,
+    peers: &PeerHandler,
     may_found: bool,
-    startup: &Startup,
+    startup: &StartupState,
 ) -> anyhow::Result<BootstrapDecision> {
     let others = settings
         .members
@@ -114,7 +114,7 @@ pub(crate) async fn decide_bootstrap(
         .filter(|one| **one != settings.node_address);
     let others: Vec<&String> = others.collect();
     let is_first = settings.members.first() == Some(&settings.node_address);
-    let conflicts = peers.conflicts();
+    let conflicts = peers.watch_bootstrap_conflicts();
     let started = clock::now();
     let mut next_log = started;
     startup.set_status("this node has an empty data directory and is querying the nodes in RNACOS_RAFT_MEMBERS for an existing \
@@ -123,17 +123,17 @@ pub(crate) async fn decide_bootstrap(
         let mut waits_for = Vec::new();
         for address in &others {
             match probe_node(address, settings, token).await? {
-                NodeState::Cluster => return Ok(BootstrapDecision::Member((*address).clone())),
-                NodeState::Nothing => {}
-                NodeState::Silence(why) => waits_for.push(format!("{address} ({why})")),
+                NodeState::InCluster => return Ok(BootstrapDecision::Member((*address).clone())),
+                NodeState::NoCluster => {}
+                NodeState::Unreachable(reason) => waits_for.push(format!("{address} ({reason})")),
             }
         }
         let conflict = conflicts.borrow().clone();
         if let Some(conflict) = conflict {
             return Ok(BootstrapDecision::Member(conflict.address));
         }
-        // Members of an existing cluster with a token try to connect to a missing member at least once a second, so
-        // this node would have noticed them.
+        // Members of an existing cluster with a cluster token try to connect to a missing member at least
+        // once a second, so this node would have noticed them.
         let has_listened = !token.is_set() || started.elapsed() >= BOOTSTRAP_PEER_WAIT;
         if waits_for.is_empty() && is_first && may_found && has_listened {
             return Ok(BootstrapDecision::Founder);
@@ -146,12 +146,12 @@ pub(crate) async fn decide_bootstrap(
                 waits_for.join(", ")
             ),
         });
-        log_state(&mut next_log, &waits_for, is_first);
+        log_bootstrap_progress(&mut next_log, &waits_for, is_first);
         tokio::time::sleep(ROUND_DELAY).await;
     }
 }
 
-fn log_state(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
+fn log_bootstrap_progress(next_log: &mut Instant, waits_for: &[String], is_first: bool) {
     if clock::now() < *next_log {
         return;
     }
@@ -177,13 +177,13 @@ async fn probe_node(
 ) -> anyhow::Result<NodeState> {
     let credentials = Credentials::new(token.clone(), CallerKind::Joiner, joining_node_identity(settings));
     match PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await {
-        Ok(_) => Ok(NodeState::Cluster),
+        Ok(_) => Ok(NodeState::InCluster),
         Err(DialError::Handshake {
             source: HandshakeError::Refused(HandshakeRejection::NotFormed { .. }),
             ..
-        }) => Ok(NodeState::Nothing),
+        }) => Ok(NodeState::NoCluster),
         Err(error) if is_permanent_error(&error) => Err(error.into()),
-        Err(error) => Ok(NodeState::Silence(with_causes(&error))),
+        Err(error) => Ok(NodeState::Unreachable(with_causes(&error))),
     }
 }
 
@@ -192,12 +192,13 @@ fn joining_node_identity(settings: &settings::Cluster) -> Identity {
         cluster_id: None,
         node_id: NodeId(settings.node_id),
         address: settings.node_address.clone(),
-        ..Identity::operator()
+        ..Identity::for_cli_command()
     }
 }
 
-/// Removes the previous incarnation of this node from the cluster, if it is a member with the same address as this
-/// node: it can no longer run, and its data is lost. The leader rejects this if no majority would remain.
+/// Removes the previous incarnation of this node (the member with its ID and its lost data directory) from
+/// the cluster, if it is a member with the same address as this node: it can no longer run, and its data is
+/// lost. The leader rejects this if no majority would remain.
 ///
 /// # Errors
 /// No member applied the change within the join timeout. The next start retries.
@@ -219,7 +220,7 @@ pub(crate) async fn replace_previous_incarnation(
                 continue;
             }
             Ok(IncarnationRemovalStep::Ask(_)) => "the leader is changing".to_owned(),
-            Err(why) => why,
+            Err(reason) => reason,
         };
         let problem = format!(
             "node {} has lost its data, and cannot join again until its previous incarnation is removed ({obstacle}). If most members have lost their data, run `rnacos cluster status --at {through}` and follow docs/operations/runbooks/majority-lost.md",
@@ -250,13 +251,13 @@ async fn remove_previous_incarnation(
         let credentials = Credentials::new(token.clone(), kind, identity);
         let client = PeerClient::connect(address, &credentials, ExpectedPeer::default(), DIAL_TIMEOUT).await;
         let mut client = client.map_err(|error| with_causes(&error))?;
-        let answer = client.call(call, RESPONSE_TIMEOUT).await;
-        answer.map_err(|error| with_causes(&error))
+        let response = client.call(call, RESPONSE_TIMEOUT).await;
+        response.map_err(|error| with_causes(&error))
     };
     let known = match call(
         CallerKind::Joiner,
         joining_node_identity(settings),
-        &Call::WhoAreYou,
+        &Call::Identify,
     )
     .await?
     {
@@ -271,7 +272,7 @@ async fn remove_previous_incarnation(
         return Ok(IncarnationRemovalStep::Done);
     }
     let remove = Call::Change(Change::Remove(member.id));
-    match call(CallerKind::Operator, Identity::operator(), &remove).await? {
+    match call(CallerKind::Operator, Identity::for_cli_command(), &remove).await? {
         CallReply::Done(_) => {
             tracing::warn!(
                 node = member.id.0,
@@ -279,9 +280,9 @@ async fn remove_previous_incarnation(
             );
             Ok(IncarnationRemovalStep::Done)
         }
-        CallReply::Refused(refused) => match refused.why {
+        CallReply::Refused(rejected) => match rejected.reason {
             CallRejectionReason::NotLeader(Some(leader)) => Ok(IncarnationRemovalStep::Ask(leader.address)),
-            _ => Err(refused.sentence),
+            _ => Err(rejected.sentence),
         },
         other => Err(format!("unexpected response: {other:?}")),
     }

@@ -9,29 +9,34 @@ use std::time::Duration;
 use raft::Configuration;
 use storage::ClusterId;
 
-use super::peers::Peers;
+use super::peers::PeerHandler;
 use domain::model::address;
 use engine::cluster::{CallerKind, ClusterToken, Credentials, ExpectedPeer, Identity, PeerClient};
 use engine::consensus::Handle;
 use engine::settings::Cluster;
 
-/// Interval between checks.
+/// Interval between checks for a cluster ID mismatch.
 const CHECK_INTERVAL: Duration = Duration::from_secs(60);
 
-/// Delay before the first check, to allow time for a leader election.
+/// Delay before the first cluster ID check, to allow time for a leader election.
 const FIRST_CHECK_DELAY: Duration = Duration::from_secs(3);
 
 /// Timeout for connecting to one node.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Checks until the task is dropped. A mismatch is logged once, and shown by `rnacos cluster status` as long as it
-/// exists.
-pub(crate) async fn watch(handle: Handle, token: ClusterToken, settings: Cluster, peers: Arc<Peers>) {
+/// Checks for a cluster ID mismatch until the task is dropped. A mismatch is logged once, and shown by
+/// `rnacos cluster status` as long as it exists.
+pub(crate) async fn watch_for_mismatch(
+    handle: Handle,
+    token: ClusterToken,
+    settings: Cluster,
+    peers: Arc<PeerHandler>,
+) {
     let named = configured_nodes(&settings);
     if named.is_empty() {
         return;
     }
-    let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
+    let credentials = Credentials::new(token, CallerKind::Operator, Identity::for_cli_command());
     let mut logged = None;
     let mut pause = FIRST_CHECK_DELAY;
     loop {
@@ -84,7 +89,7 @@ fn is_member(configuration: &Configuration, address: &str) -> bool {
         .any(|member| address::same_host_and_port(&member.address, address))
 }
 
-/// The cluster of the node at this address; `None` if it does not respond or has none yet.
+/// The cluster ID of the node at this address; `None` if it does not respond or has none yet.
 async fn query_cluster_id(address: &str, credentials: &Credentials) -> Option<ClusterId> {
     let client = PeerClient::connect(address, credentials, ExpectedPeer::default(), CONNECT_TIMEOUT).await;
     client.ok()?.server_identity().identity.cluster_id

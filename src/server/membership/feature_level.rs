@@ -15,26 +15,28 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::peers::Peers;
+use super::peers::PeerHandler;
 use crate::service::base::failure_log::FailureLog;
 use domain::state::{Command, Outcome, Reader};
 use engine::clock;
 use engine::consensus::{Handle, NodeStatus};
 use engine::settings::Cluster;
 
-/// Interval between checks. A longer one would only delay the first use of new features.
+/// Interval between checks whether the feature level can be raised. It only affects how soon new features
+/// become available.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Check interval right after startup. Tools that set up a new server use new features as soon as it is ready.
+/// Interval between feature level checks right after startup. Tools that set up a new server use new features
+/// as soon as it is ready.
 const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(20);
 
-/// Duration of the startup phase, after which the node checks less often.
+/// Duration of the startup phase, after which the node checks the feature level less often.
 const STARTUP_PHASE: Duration = Duration::from_secs(10);
 
-/// Timeout for applying the command. When it expires, the next check retries.
+/// Timeout for applying the command that raises the feature level. When it expires, the next check retries.
 const RAISE_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// The highest level to which this node allows the cluster to go: the level supported by its binary, or the operator's
+/// The highest feature level that this node allows: the level that its binary supports, or the operator's
 /// limit.
 pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
     let held = settings.feature_level_max.unwrap_or(known).min(known);
@@ -49,12 +51,12 @@ pub(crate) fn allowed_level(known: u32, settings: &Cluster) -> u32 {
     held
 }
 
-/// Raises the level when possible. Runs until its task is stopped. `supported` is the highest level that this node
-/// allows.
+/// Raises the cluster's feature level once all members support a higher one. Runs until its task is stopped.
+/// `supported` is the highest level that this node allows.
 pub(crate) async fn raise_feature_level(
     handle: Handle,
     reader: Arc<Reader>,
-    peers: Arc<Peers>,
+    peers: Arc<PeerHandler>,
     supported: u32,
 ) {
     let started = clock::now();
@@ -68,12 +70,12 @@ pub(crate) async fn raise_feature_level(
         })
         .await;
         let level = reader.feature_level();
-        let Some(next) = common_level(&handle.status(), &peers, supported).filter(|next| *next > level)
+        let Some(next) = common_feature_level(&handle.status(), &peers, supported).filter(|next| *next > level)
         else {
             continue;
         };
         let command = Command::RaiseFeatureLevel(next);
-        match failures.check(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
+        match failures.record_result(handle.propose(command, clock::now() + RAISE_TIMEOUT).await) {
             Some(Outcome::FeatureLevel(reached)) => {
                 tracing::info!(
                     from = level,
@@ -87,9 +89,9 @@ pub(crate) async fn raise_feature_level(
     }
 }
 
-/// The level supported by all members. `None` if this node is not the leader, if a member is unresponsive or has not
-/// connected yet, or if a membership change is in progress.
-fn common_level(status: &NodeStatus, peers: &Peers, supported: u32) -> Option<u32> {
+/// The highest feature level supported by all members. `None` if this node is not the leader, if a member is
+/// unresponsive or has not connected yet, or if a membership change is in progress.
+fn common_feature_level(status: &NodeStatus, peers: &PeerHandler, supported: u32) -> Option<u32> {
     let configuration = &status.raft.configuration;
     if !status.leads() || configuration.is_joint() {
         return None;
@@ -120,7 +122,7 @@ mod tests {
     use super::*;
     use engine::cluster::{CallerKind, Identity, LocalIdentity, PeerIdentity, PeerService as _};
 
-    fn identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
+    fn test_identity(id: u64, incarnation: u64, feature_level: u32) -> Identity {
         Identity {
             cluster_id: None,
             node_id: NodeId(id),
@@ -128,15 +130,15 @@ mod tests {
             boot: Boot(1),
             feature_level,
             address: String::new(),
-            ..Identity::operator()
+            ..Identity::for_cli_command()
         }
     }
 
-    fn connect_peer(peers: &Peers, id: u64, incarnation: u64, feature_level: u32) {
+    fn connect_peer(peers: &PeerHandler, id: u64, incarnation: u64, feature_level: u32) {
         peers.on_peer_authenticated(&PeerIdentity {
             kind: CallerKind::Member,
             version: 1,
-            identity: identity(id, incarnation, feature_level),
+            identity: test_identity(id, incarnation, feature_level),
             remote: SocketAddr::from(([127, 0, 0, 1], 1)),
         });
     }
@@ -183,8 +185,8 @@ mod tests {
 
     #[test]
     fn lowest_member_level_applies_including_learners() {
-        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 3)));
-        let level = |status: &NodeStatus| common_level(status, &peers, 3);
+        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 3)));
+        let level = |status: &NodeStatus| common_feature_level(status, &peers, 3);
         connect_peer(&peers, 2, 2, 3);
         assert_eq!(level(&leader_status(None)), None, "the learner was never met");
         connect_peer(&peers, 3, 30, 3);
@@ -202,21 +204,21 @@ mod tests {
     }
 
     #[test]
-    fn raise_requires_leader_and_all_members() {
-        let peers = Peers::new(LocalIdentity::new(identity(1, 1, 2)));
+    fn raising_level_requires_leader_and_all_members() {
+        let peers = PeerHandler::new(LocalIdentity::new(test_identity(1, 1, 2)));
         connect_peer(&peers, 2, 2, 2);
         connect_peer(&peers, 3, 3, 2);
-        assert_eq!(common_level(&leader_status(None), &peers, 2), Some(2));
+        assert_eq!(common_feature_level(&leader_status(None), &peers, 2), Some(2));
         assert_eq!(
-            common_level(&leader_status(Some(3)), &peers, 2),
+            common_feature_level(&leader_status(Some(3)), &peers, 2),
             None,
             "a silent one"
         );
         let mut following = leader_status(None);
         following.raft.role = RoleKind::Follower;
-        assert_eq!(common_level(&following, &peers, 2), None);
+        assert_eq!(common_feature_level(&following, &peers, 2), None);
         let mut joint = leader_status(None);
         joint.raft.configuration.outgoing = [NodeId(1)].into();
-        assert_eq!(common_level(&joint, &peers, 2), None);
+        assert_eq!(common_feature_level(&joint, &peers, 2), None);
     }
 }

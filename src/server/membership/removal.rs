@@ -24,11 +24,13 @@ use tokio::sync::watch;
 use engine::cluster::{Call, CallReply, StatusReport, Transport};
 use engine::consensus::{Handle, NodeStatus};
 
-/// Interval between checks. An ordinary election takes less time.
+/// Interval between checks whether this node was removed from the cluster. An ordinary election takes less
+/// time.
 const CHECK_INTERVAL: Duration = Duration::from_millis(1_500);
 
-/// Interval for a node that has not had a leader since it started. A member hears from the leader within two heartbeats
-/// after its first connection. A node that was removed while it was stopped should not serve outdated data for long.
+/// Interval between removal checks for a node that has not had a leader since it started. A member hears from
+/// the leader within two heartbeats after its first connection. A node that was removed while it was stopped
+/// should not serve outdated data for long.
 const STARTUP_CHECK_INTERVAL: Duration = Duration::from_millis(250);
 
 /// Timeout for querying one member.
@@ -55,7 +57,7 @@ impl fmt::Display for Removal {
     }
 }
 
-/// Result of the first check: a leader that does not list this node.
+/// An unconfirmed removal: a leader reported a membership without this node, which may not be committed yet.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 struct RemovalObservation {
     leader: NodeId,
@@ -63,8 +65,13 @@ struct RemovalObservation {
     last: Index,
 }
 
-/// Checks until this node is found to be removed. Reports this once through `removal`.
-pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::Sender<Option<Removal>>) {
+/// Polls the other members until this node is found to be removed from the cluster. Reports this once through
+/// `removal`.
+pub(crate) async fn watch_for_removal(
+    handle: Handle,
+    transport: Transport,
+    removal: watch::Sender<Option<Removal>>,
+) {
     let mut sighting = None;
     let mut was_alone = false;
     let mut pause = STARTUP_CHECK_INTERVAL;
@@ -79,7 +86,7 @@ pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::
         if !std::mem::replace(&mut was_alone, true) {
             continue;
         }
-        let Some(report) = query_excluding_leader(&transport, &status).await else {
+        let Some(report) = find_leader_without_this_node(&transport, &status).await else {
             sighting = None;
             continue;
         };
@@ -107,7 +114,7 @@ pub(crate) async fn watch(handle: Handle, transport: Transport, removal: watch::
 }
 
 /// The status of a leader that does not list this node, if there is one.
-async fn query_excluding_leader(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
+async fn find_leader_without_this_node(transport: &Transport, status: &NodeStatus) -> Option<StatusReport> {
     let members = status.raft.configuration.members.values();
     for member in members.filter(|member| member.id != status.identity.id) {
         let Ok(CallReply::Status(report)) = transport.call(member, &Call::Status, QUERY_TIMEOUT).await else {

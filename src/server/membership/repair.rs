@@ -16,31 +16,32 @@ use domain::state::Reader;
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval at which a corrupt member queries the others.
+/// Interval at which a member with a corrupt table checks whether it may start its repair.
 const CHECK_INTERVAL: Duration = Duration::from_secs(2);
 
 /// Number of consecutive checks that must allow the repair, so that two members that find corruption at the same time
 /// see each other.
 const CONSECUTIVE_CHECKS_MIN: u32 = 2;
 
-/// Number of consecutive checks required while a voter is unresponsive. It may be restarting for its own repair.
+/// Number of consecutive checks that must allow the repair while a voter is unresponsive. It may be
+/// restarting for its own repair.
 const CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE: u32 = 15;
 
-/// Timeout for a corrupt leader to transfer leadership.
+/// Timeout for a leader with a corrupt table to transfer leadership.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The next action of a corrupt member.
+/// The next action of a member with a corrupt table.
 #[derive(Debug, PartialEq, Eq)]
 enum RepairStep {
     Wait,
     /// The leader transfers leadership to this member.
-    HandOver(NodeId),
-    /// Repair, once this many consecutive checks have allowed it.
+    TransferLeadership(NodeId),
+    /// Repair the corrupt tables, once this many consecutive checks have allowed it.
     Repair(u32),
 }
 
-/// Sets `is_due` when this node must repair itself. Runs until its task is stopped.
-pub(crate) async fn watch(
+/// Sets `is_due` when this node must repair its corrupt tables. Runs until its task is stopped.
+pub(crate) async fn watch_for_corruption(
     cluster: Arc<Cluster>,
     handle: Handle,
     reader: Arc<Reader>,
@@ -50,13 +51,13 @@ pub(crate) async fn watch(
     loop {
         tokio::time::sleep(CHECK_INTERVAL).await;
         let status = handle.status();
-        let members = match reader.verifier().latest_report().corruption_messages().is_empty() {
+        let members = match reader.table_verifier().latest_report().corruption_messages().is_empty() {
             true => Vec::new(),
             false => cluster.members().await,
         };
-        looks = match next_step(&members, status.identity.id, &status.raft.configuration) {
+        looks = match next_repair_step(&members, status.identity.id, &status.raft.configuration) {
             RepairStep::Wait => 0,
-            RepairStep::HandOver(to) => {
+            RepairStep::TransferLeadership(to) => {
                 if let Err(refusal) = handle
                     .transfer(Some(to), clock::now() + LEADER_TRANSFER_TIMEOUT)
                     .await
@@ -80,7 +81,7 @@ fn has_space_for_repair(member: &MemberState) -> bool {
     member.space == MemberDiskStatus::Ample && member.free_bytes >= 3 * member.stored_bytes
 }
 
-fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> RepairStep {
+fn next_repair_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> RepairStep {
     let counts = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| dir.counts);
     let is_damaged = |member: &MemberState| member.folder.as_ref().is_some_and(|dir| !dir.damage.is_empty());
     let others = || members.iter().filter(|member| member.id != here.0);
@@ -94,10 +95,13 @@ fn next_step(members: &[MemberState], here: NodeId, voters: &Configuration) -> R
     let Some(leader) = leader else {
         return RepairStep::Wait;
     };
-    // This applies even if the others are not a majority: a new member needs a leader that can send its tables.
+    // The leader transfers leadership even if the other members are not a majority: a new member needs a
+    // leader with intact tables.
     if leader.id == here.0 {
         let intact = other_voters().find(|member| counts(member) && !is_damaged(member));
-        return intact.map_or(RepairStep::Wait, |member| RepairStep::HandOver(NodeId(member.id)));
+        return intact.map_or(RepairStep::Wait, |member| {
+            RepairStep::TransferLeadership(NodeId(member.id))
+        });
     }
     let is_next = !others().any(|member| is_damaged(member) && member.id < here.0);
     let has_room = members
@@ -119,9 +123,9 @@ mod tests {
     use super::*;
     use crate::service::cluster::members::DataDirState;
 
-    /// One letter per member, starting at node 1: intact, damaged, damaged and full, catching up, silent
-    /// (unresponsive). The leader's letter is upper case.
-    fn step(letters: &str, here: u64) -> RepairStep {
+    /// Returns the repair step for a cluster described by one letter per member, starting at node 1: intact,
+    /// damaged, damaged and full, catching up, silent (unresponsive). The leader's letter is upper case.
+    fn repair_step_for_cluster(letters: &str, here: u64) -> RepairStep {
         let member = |(id, letter): (u64, char)| MemberState {
             id,
             is_reachable: letter != 's',
@@ -147,29 +151,35 @@ mod tests {
             voters: members.iter().map(|member| NodeId(member.id)).collect(),
             ..Configuration::default()
         };
-        next_step(&members, NodeId(here), &voters)
+        next_repair_step(&members, NodeId(here), &voters)
     }
 
     #[test]
-    fn repair_requires_other_majority_and_intact_leader() {
-        assert_eq!(step("Idi", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
+    fn repair_requires_quorum_without_this_node_and_intact_leader() {
+        assert_eq!(
+            repair_step_for_cluster("Idi", 2),
+            RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
+        );
         for letters in ["Ifi", "Ids", "Idc", "Ddi", "idi", "Id"] {
-            assert_eq!(step(letters, 2), RepairStep::Wait, "{letters}");
+            assert_eq!(repair_step_for_cluster(letters, 2), RepairStep::Wait, "{letters}");
         }
-        assert_eq!(step("D", 1), RepairStep::Wait);
-        assert_eq!(step("Ddi", 1), RepairStep::HandOver(NodeId(3)));
-        assert_eq!(step("Di", 1), RepairStep::HandOver(NodeId(2)));
-        assert_eq!(step("Ddd", 1), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("D", 1), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("Ddi", 1), RepairStep::TransferLeadership(NodeId(3)));
+        assert_eq!(repair_step_for_cluster("Di", 1), RepairStep::TransferLeadership(NodeId(2)));
+        assert_eq!(repair_step_for_cluster("Ddd", 1), RepairStep::Wait);
     }
 
     #[test]
     fn members_repair_one_at_a_time() {
-        assert_eq!(step("Iddii", 2), RepairStep::Repair(CONSECUTIVE_CHECKS_MIN));
-        assert_eq!(step("Iddii", 3), RepairStep::Wait);
         assert_eq!(
-            step("Isdii", 3),
+            repair_step_for_cluster("Iddii", 2),
+            RepairStep::Repair(CONSECUTIVE_CHECKS_MIN)
+        );
+        assert_eq!(repair_step_for_cluster("Iddii", 3), RepairStep::Wait);
+        assert_eq!(
+            repair_step_for_cluster("Isdii", 3),
             RepairStep::Repair(CONSECUTIVE_CHECKS_MIN_IF_UNRESPONSIVE)
         );
-        assert_eq!(step("Icdii", 3), RepairStep::Wait);
+        assert_eq!(repair_step_for_cluster("Icdii", 3), RepairStep::Wait);
     }
 }

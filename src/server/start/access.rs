@@ -16,17 +16,17 @@ use engine::clock;
 use engine::consensus::Handle;
 use engine::settings;
 
-/// Interval between checks until setup is complete.
+/// Interval between checks until the token secret and the first administrator exist.
 const SETUP_CHECK_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Interval between checks of the token secrets in normal operation.
 const SECRETS_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout for applying a change. When it expires, the next check retries.
+/// Timeout for applying an access control change. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Prepares access control, and maintains the token secrets until its task is stopped.
-pub(crate) async fn prepare(
+pub(crate) async fn prepare_access_control(
     handle: Handle,
     reader: Arc<Reader>,
     access: Arc<Access>,
@@ -40,15 +40,16 @@ pub(crate) async fn prepare(
              a loopback address: managing users, roles and permissions requires a login"
         );
     }
-    let cluster = node.cluster_name();
+    let cluster = node.short_cluster_id();
     tokio::join!(
         run_initial_setup(&handle, &reader, &access, &node, &settings),
         maintain_secrets(&handle, &reader, cluster, &settings, &wall_clock),
     );
 }
 
-/// Makes the leader store a secret and create the first administrator, as soon as the feature level of the cluster
-/// allows it. While there is no administrator, every node logs the set-up code. Returns when everything exists.
+/// Makes the leader store a token signing secret and create the first administrator, as soon as the feature
+/// level of the cluster allows it. While there is no administrator, every node logs the set-up code. Returns
+/// when everything exists.
 async fn run_initial_setup(
     handle: &Handle,
     reader: &Reader,
@@ -60,31 +61,31 @@ async fn run_initial_setup(
         warn_if_password_quoted(reader, user, password).await;
     }
     let failures = FailureLog::new("initializing access control");
-    let is_first_start = reader.access_directory().secret().is_none();
+    let is_first_start = reader.access_directory().generated_secret().is_none();
     loop {
         let directory = reader.access_directory();
         let has_administrator = directory.is_initialized() || settings.first_administrator.is_none();
-        if directory.secret().is_some() && has_administrator {
+        if directory.generated_secret().is_some() && has_administrator {
             break;
         }
         tokio::time::sleep(SETUP_CHECK_INTERVAL).await;
         if !reader.has_feature(Feature::AccessControl) || !handle.status().leads() {
             continue;
         }
-        if directory.secret().is_none() {
+        if directory.generated_secret().is_none() {
             // From feature level 3 on, `maintain_secrets` stores the secret.
             if !reader.has_feature(Feature::SecretRotation) {
-                propose(handle, &failures, DirectoryEdit::KeepSecret(new_secret().into())).await;
+                propose_access_change(handle, &failures, DirectoryEdit::InitSecret(new_secret().into())).await;
             }
         } else if let Some((user, password)) = &settings.first_administrator {
             let text = password.expose().to_owned();
             match tokio::task::spawn_blocking(move || PasswordHash::from_password(&text)).await {
                 Ok(Ok(password)) => {
-                    let edit = DirectoryEdit::Begin {
+                    let edit = DirectoryEdit::CreateFirstAdmin {
                         user: user.as_str().into(),
                         password,
                     };
-                    propose(handle, &failures, edit).await;
+                    propose_access_change(handle, &failures, edit).await;
                 }
                 Ok(Err(error)) => {
                     return tracing::error!("invalid RNACOS_INIT_ADMIN_PASSWORD: {error}");
@@ -94,12 +95,12 @@ async fn run_initial_setup(
         }
     }
     if is_first_start || access.setup_code().is_some() {
-        log_first_steps(access, &node.url());
+        log_getting_started(access, &node.url());
     }
 }
 
 /// Logs what a new user needs: the console address, the setup code, and whether logins are required.
-fn log_first_steps(access: &Access, url: &str) {
+fn log_getting_started(access: &Access, url: &str) {
     let code = access.setup_code();
     if let Some(code) = &code {
         tracing::info!(
@@ -107,20 +108,17 @@ fn log_first_steps(access: &Access, url: &str) {
              '{url}/nacos/v1/auth/users/admin' -d 'setupCode={code}' -d 'password=...'"
         );
     }
-    let applications = match access.requires_auth(ApiArea::Applications) {
-        true => "required for applications",
-        false => "not required for applications",
-    };
-    let console = match access.requires_auth(ApiArea::Access) {
-        true => "required for the console",
-        false => "not required for the console",
-    };
+    let [console, applications] =
+        [ApiArea::Access, ApiArea::Applications].map(|area| match access.requires_auth(area) {
+            true => "required",
+            false => "not required",
+        });
     tracing::info!("console:    {url}");
-    // Without authentication, the console does not ask for the code.
+    // Without authentication, the console does not ask for the setup code.
     if let Some(code) = code.filter(|_| access.needs_first_administrator()) {
         tracing::info!("setup code: {code}");
     }
-    tracing::info!("logins:     {console}, {applications}");
+    tracing::info!("logins:     {console} for the console, {applications} for applications");
 }
 
 /// Warns if an earlier version has stored the quotes around RNACOS_INIT_ADMIN_PASSWORD as a part of the password.
@@ -164,7 +162,7 @@ async fn maintain_secrets(
     loop {
         let directory = reader.access_directory();
         let is_urgent =
-            !is_stored && (directory.secret().is_none() || reader.has_feature(Feature::SecretRotation));
+            !is_stored && (directory.generated_secret().is_none() || reader.has_feature(Feature::SecretRotation));
         let pause = if is_urgent {
             SETUP_CHECK_INTERVAL
         } else {
@@ -176,31 +174,31 @@ async fn maintain_secrets(
         }
         let (directory, now_s) = (reader.access_directory(), clock::wall_ms().unsigned_abs() / 1_000);
         let secrets = directory.secrets();
-        is_stored |= directory.secret().is_some() && secrets.is_up_to_date(cluster, &set);
+        is_stored |= directory.generated_secret().is_some() && secrets.is_up_to_date(cluster, &set);
         if !is_stored {
             let lifetime_s = u64::from(settings.token_ttl_s.max(settings.console_ttl_s));
             // Nodes are reconfigured one by one, and those with the old settings continue to sign tokens.
             let nodes_change = *secrets.cluster == *cluster;
             let change = SecretsChange {
                 cluster: cluster.into(),
-                made: new_secret().into(),
-                set: set.clone(),
+                generated: new_secret().into(),
+                configured: set.clone(),
                 until_s: now_s + lifetime_s * if nodes_change { 2 } else { 1 },
             };
-            is_stored = propose(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
+            is_stored = propose_access_change(handle, &failures, DirectoryEdit::ChangeSecrets(change)).await;
         } else if let Some(now_s) = wall_clock
-            .settled_now_ms()
+            .now_ms_if_no_recent_jump()
             .map(|now_ms| now_ms.unsigned_abs() / 1_000)
             && secrets.has_expired_secret(now_s)
             && handle.status().leads()
         {
-            propose(handle, &failures, DirectoryEdit::ForgetSecrets(now_s)).await;
+            propose_access_change(handle, &failures, DirectoryEdit::PruneSecrets(now_s)).await;
         }
     }
 }
 
-/// Returns whether the change was applied.
-async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
+/// Proposes an access control change and returns whether it was applied.
+async fn propose_access_change(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) -> bool {
     let author = Author {
         now_ms: clock::wall_ms(),
         ..Author::default()
@@ -209,7 +207,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) ->
     let proposed = handle
         .propose_by(Some(author), command, clock::now() + APPLY_TIMEOUT)
         .await;
-    match failures.check(proposed) {
+    match failures.record_result(proposed) {
         Some(Outcome::AccessDone | Outcome::AccessRefused(_)) => return true,
         Some(other) => tracing::warn!(outcome = ?other, "failed to initialize access control"),
         None => {}
@@ -217,7 +215,7 @@ async fn propose(handle: &Handle, failures: &FailureLog, edit: DirectoryEdit) ->
     false
 }
 
-/// 32 random bytes in base64, the form also used in the settings.
+/// Generates a token signing secret: 32 random bytes in base64, the form also used in the settings.
 fn new_secret() -> String {
     domain::access::encode_base64(&rand::random::<[u8; 32]>())
 }

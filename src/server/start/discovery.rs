@@ -1,5 +1,5 @@
-//! Connects the registry with the rest of the server. It is opened together with the data directory and gets the
-//! members from the raft configuration.
+//! Connects the service registry with the rest of the server. It is opened together with the data directory
+//! and gets the members from the raft configuration.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -8,21 +8,21 @@ use std::sync::Arc;
 use raft::NodeId;
 
 use crate::server::run_blocking;
-use crate::service::follow::pending::LocalChanges;
-use crate::service::naming::lost::LostServices;
+use crate::service::follow::pending_changes::LocalChanges;
+use crate::service::naming::lost_services::LostServices;
 use domain::model::ServiceKey;
 use domain::naming::Filter;
 use domain::state::{Event, Reader};
 use engine::capacity::Capacity;
 use engine::consensus::Handle;
-use engine::discovery::{Discovery, DiscoveryParts, RegistryEventCallback, ResponseFormat};
+use engine::discovery::{Discovery, DiscoveryParams, RegistryEventCallback, ResponseFormat};
 use engine::error::Error;
 use engine::push::{NamingPush, UdpPush};
 
-/// Opens the registry of this node.
+/// Opens the service registry of this node.
 pub(crate) async fn open(
     node: NodeId,
-    folder: PathBuf,
+    data_dir: PathBuf,
     state: Arc<Reader>,
     on_events: RegistryEventCallback,
     capacity: Arc<Capacity>,
@@ -34,9 +34,9 @@ pub(crate) async fn open(
             Err(error) => Err(Error::Internal(error.to_string())),
         }
     };
-    let parts = DiscoveryParts {
+    let parts = DiscoveryParams {
         node: node.0,
-        folder,
+        data_dir,
         on_events,
         rows: Box::new(rows),
         capacity,
@@ -44,8 +44,8 @@ pub(crate) async fn open(
     Ok(run_blocking(move || Discovery::open(parts)).await??)
 }
 
-/// Reports registry changes to UDP and gRPC subscribers, to the list of lost services, and to the sync with a remote
-/// registry.
+/// Reports registry changes to UDP and gRPC subscribers, to the tracker of services that lost all instances,
+/// and to the sync with a remote registry.
 pub(crate) fn notify_observers(
     udp: Arc<UdpPush>,
     grpc: Arc<NamingPush>,
@@ -60,7 +60,7 @@ pub(crate) fn notify_observers(
     })
 }
 
-/// Passes replicated changes of naming to the registry. Called on the applier's thread, in log order.
+/// Passes replicated naming changes to the service registry. Called on the Raft apply thread, in log order.
 pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
     let mut changes = Vec::new();
     for event in events {
@@ -77,11 +77,12 @@ pub(crate) fn on_change(discovery: &Discovery, events: &[Event]) {
         }
     }
     if !changes.is_empty() {
-        discovery.apply_replicated(&changes);
+        discovery.apply_replicated_changes(&changes);
     }
 }
 
-/// Passes the members to the registry, at startup and after each change. Runs until its task is stopped.
+/// Passes the cluster members to the service registry, at startup and after each change. Runs until its task
+/// is stopped.
 pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
     let mut statuses = handle.status_changes();
     let mut known = BTreeSet::new();
@@ -102,7 +103,7 @@ pub(crate) async fn watch_members(handle: Handle, discovery: Arc<Discovery>) {
 
 /// Notifies subscribers of changed services. The unfiltered response, which most of them get, is rendered once in
 /// advance.
-pub(crate) async fn push(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
+pub(crate) async fn push_to_subscribers(push: Arc<NamingPush>, discovery: Arc<Discovery>) {
     let everything = Filter::default();
     let render = |service: &ServiceKey| {
         discovery

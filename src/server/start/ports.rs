@@ -10,11 +10,11 @@ use tokio::sync::Semaphore;
 
 use super::certificates::Certificates;
 use crate::dns::DnsPort;
-use crate::http::{HttpAcceptor, Port, Startup};
+use crate::http::{HttpAcceptor, Port, StartupState};
 use crate::service::Services;
 use engine::capacity::Capacity;
 use engine::listener::{Limits, Listener, maximize_backlog};
-use engine::open_files::OpenFiles;
+use engine::open_files::FileDescriptorBudget;
 use engine::settings::{Network, Settings};
 use engine::shutdown::Shutdown;
 
@@ -26,13 +26,13 @@ pub(crate) struct Ports {
     console: Option<HttpAcceptor>,
     pub(crate) dns: Option<DnsPort>,
     /// The status reported to probes until the server has started.
-    pub(crate) startup: Startup,
+    pub(crate) startup: StartupState,
     pub(crate) http_address: SocketAddr,
     pub(crate) grpc_address: SocketAddr,
     pub(crate) certificates: Certificates,
     /// The limits derived from memory and the open file limit.
     pub(crate) capacity: Arc<Capacity>,
-    files: Arc<OpenFiles>,
+    files: Arc<FileDescriptorBudget>,
 }
 
 impl Ports {
@@ -43,7 +43,7 @@ impl Ports {
         let http_address = http.local_addr()?;
         let console = bind_console(&settings.network).await?;
         let certificates = Certificates::load(settings).await?;
-        let files = OpenFiles::for_process();
+        let files = FileDescriptorBudget::for_process();
         let capacity = Arc::new(Capacity::new(
             settings.operation.memory_bytes,
             settings.network.grpc_connections_max,
@@ -65,7 +65,7 @@ impl Ports {
             http: HttpAcceptor::new(http, Port::Main),
             console: console.map(|console| HttpAcceptor::new(console, Port::Console)),
             dns: open_dns(settings).await?,
-            startup: Startup::default(),
+            startup: StartupState::default(),
             http_address,
             grpc_address,
             certificates,
@@ -125,7 +125,7 @@ async fn open_dns(settings: &Settings) -> anyhow::Result<Option<DnsPort>> {
     let Some(dns) = &settings.dns else {
         return Ok(None);
     };
-    let port = DnsPort::check(dns, &settings.cluster.node_address).await;
+    let port = DnsPort::check_bindable(dns, &settings.cluster.node_address).await;
     port.map(Some).with_context(|| {
         format!(
             "cannot listen on {} (DNS, over UDP and TCP): change RNACOS_DNS_PORT or RNACOS_DNS_HOST",

@@ -18,7 +18,7 @@ const LEADER_TRANSFER_DELAY: Duration = Duration::from_secs(15);
 const TRANSFER_TIMEOUT: Duration = Duration::from_secs(3);
 
 /// Monitors the clock until its task is stopped.
-pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
+pub(crate) async fn monitor_clock_skew(handle: Handle, wall_clock: Arc<WallClock>) {
     let failures = FailureLog::new("transferring leadership to a node with a correct clock");
     let (mut severity, mut since) = (0, clock::now());
     loop {
@@ -30,9 +30,9 @@ pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
         }
         if let ClockStatus::Wrong(majority) = verdict
             && since.elapsed() >= LEADER_TRANSFER_DELAY
-            && let Some(to) = successor(&handle, &majority)
+            && let Some(to) = choose_next_leader(&handle, &majority)
             && failures
-                .check(handle.transfer(Some(to), clock::now() + TRANSFER_TIMEOUT).await)
+                .record_result(handle.transfer(Some(to), clock::now() + TRANSFER_TIMEOUT).await)
                 .is_some()
         {
             tracing::warn!(
@@ -44,7 +44,7 @@ pub(crate) async fn run(handle: Handle, wall_clock: Arc<WallClock>) {
 }
 
 /// The best new leader among these members. `None` unless this node is the leader.
-fn successor(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
+fn choose_next_leader(handle: &Handle, among: &[NodeId]) -> Option<NodeId> {
     let status = handle.status();
     let peers = status.raft.peers.iter();
     let fit = peers.filter(|peer| {
@@ -64,7 +64,7 @@ fn log_clock_status(verdict: &ClockStatus) {
              clock; check the time synchronization (NTP) of all nodes"
         ),
         ClockStatus::Confirmed | ClockStatus::Unconfirmed => {
-            tracing::info!("the clock of this node no longer differs from any other member")
+            tracing::info!("the clock of this node is back in sync with the other members")
         }
     }
 }

@@ -8,13 +8,14 @@ use tokio::sync::watch;
 use super::log_compaction;
 use crate::server::membership::peer_connections::PeerConnections;
 use crate::server::membership::removal::{self, Removal};
-use crate::server::membership::{cluster_mismatch, feature_level, readdress};
+use crate::server::membership::{cluster_mismatch, feature_level, address_change};
 use domain::state::Reader;
 use engine::consensus::Handle;
 use engine::settings::Settings;
 use engine::shutdown::Shutdown;
 
-/// Starts the tasks, which stop with `node`. Returns a receiver that reports if this node is removed from the cluster.
+/// Starts the cluster's background tasks, which stop on the shutdown signal `node`. Returns a receiver that
+/// reports if this node is removed from the cluster.
 pub(crate) fn start(
     settings: &Settings,
     connections: &PeerConnections,
@@ -23,25 +24,25 @@ pub(crate) fn start(
     node: &Shutdown,
 ) -> watch::Receiver<Option<Removal>> {
     let (removal, removed) = watch::channel(None);
-    node.spawn_while_running(connections.persist_boots());
-    node.spawn_while_running(removal::watch(
+    node.spawn_until_shutdown(connections.persist_boot_numbers());
+    node.spawn_until_shutdown(removal::watch_for_removal(
         handle.clone(),
         connections.transport.clone(),
         removal,
     ));
-    node.spawn_while_running(readdress::announce_address(
+    node.spawn_until_shutdown(address_change::announce_address(
         handle.clone(),
         connections.transport.clone(),
         settings.cluster.node_address.clone(),
     ));
-    node.spawn_while_running(cluster_mismatch::watch(
+    node.spawn_until_shutdown(cluster_mismatch::watch_for_mismatch(
         handle.clone(),
         connections.credentials.token.clone(),
         settings.cluster.clone(),
         Arc::clone(&connections.peers),
     ));
-    node.spawn_while_running(log_compaction::compact_periodically(handle.clone()));
-    node.spawn_while_running(feature_level::raise_feature_level(
+    node.spawn_until_shutdown(log_compaction::compact_periodically(handle.clone()));
+    node.spawn_until_shutdown(feature_level::raise_feature_level(
         handle.clone(),
         Arc::clone(reader),
         Arc::clone(&connections.peers),

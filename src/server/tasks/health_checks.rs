@@ -1,5 +1,6 @@
-//! Connects the health checks of persistent instances with the server. The applier reports changes of the instances,
-//! the registry decides which services this node checks, and the results are written to the log.
+//! Connects the health checks of persistent instances with the server. The Raft apply thread reports changes
+//! of the instances, the registry decides which services this node checks, and the results are written to the
+//! Raft log.
 
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
@@ -9,17 +10,18 @@ use domain::state::{Command, Event, NAMING_BATCH_MAX, NamingCommand, Reader};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::discovery::Discovery;
-use engine::probe::{AddressGuard, AllowedChecks, Prober, Probes, ProbesParts};
+use engine::probe::{AddressGuard, AllowedChecks, ProbeRunner, ProbeRunnerParams, Prober};
 use engine::settings::{HealthChecks, Naming};
 use engine::shutdown::Shutdown;
 
-/// Timeout for applying a result. When it expires, the next check reports the result again.
+/// Timeout for applying a health check result through Raft. When it expires, the next check reports the
+/// result again.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// The health checks of persistent instances. They can write results once the Raft core has started.
 #[derive(Clone, Debug)]
 pub(crate) struct HealthCheckRunner {
-    probes: Arc<Probes>,
+    probes: Arc<ProbeRunner>,
     reader: Arc<Reader>,
     log: Arc<OnceLock<Handle>>,
 }
@@ -34,14 +36,14 @@ impl HealthCheckRunner {
         let log: Arc<OnceLock<Handle>> = Arc::default();
         let way = Arc::clone(&log);
         let guard = AddressGuard::new(settings.check_networks.clone(), settings.check_ports.clone());
-        let probes = Probes::new(ProbesParts {
+        let probes = ProbeRunner::new(ProbeRunnerParams {
             allowed: match settings.health_checks {
                 HealthChecks::Off => AllowedChecks::Off,
                 HealthChecks::Tcp => AllowedChecks::Tcp,
                 HealthChecks::All => AllowedChecks::All,
             },
-            asker: Arc::new(Prober::new(guard)),
-            is_ours: Box::new(move |service| discovery.is_responsible(service)),
+            prober: Arc::new(Prober::new(guard)),
+            is_responsible: Box::new(move |service| discovery.is_responsible(service)),
             report: Box::new(move |changes| {
                 let handle = way.get().cloned();
                 Box::pin(async move {
@@ -61,11 +63,11 @@ impl HealthCheckRunner {
         Ok(checks)
     }
 
-    pub(crate) fn probes(&self) -> Arc<Probes> {
+    pub(crate) fn probe_runner(&self) -> Arc<ProbeRunner> {
         Arc::clone(&self.probes)
     }
 
-    /// Updates the instances after replicated changes. Called on the applier's thread, in log order.
+    /// Updates the instances after replicated changes. Called on the Raft apply thread, in log order.
     pub(crate) fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -87,9 +89,8 @@ impl HealthCheckRunner {
         }
     }
 
-    /// Starts the checks.
     pub(crate) fn start(self, handle: Handle, node: &Shutdown) {
         let _first = self.log.set(handle);
-        node.spawn_while_running(self.probes.run());
+        node.spawn_until_shutdown(self.probes.run());
     }
 }

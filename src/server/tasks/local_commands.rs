@@ -11,10 +11,10 @@ use engine::error::Error;
 use engine::local_command::{DirectoryWatcher, LocalCommand, LocalResponse, NodeAddress};
 use engine::settings::Settings;
 
-/// Retry delay after a request could not be executed.
+/// Retry delay after a request from a local CLI command could not be executed.
 const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// Executes requests until the server stops.
+/// Executes the requests of local CLI commands until the server stops.
 pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     let arrivals = match DirectoryWatcher::new(&dir) {
         Ok(arrivals) => arrivals,
@@ -24,10 +24,10 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     };
     let mut logged = String::new();
     loop {
-        match run_next(&access, &dir).await {
+        match run_next_request(&access, &dir).await {
             Ok(()) => {
                 logged.clear();
-                arrivals.next().await;
+                arrivals.wait_for_new_file().await;
             }
             // The request is kept and tried again.
             Err(error) => {
@@ -41,20 +41,20 @@ pub(crate) async fn serve(access: Arc<Access>, dir: PathBuf) {
     }
 }
 
-async fn run_next(access: &Access, dir: &Path) -> Result<(), String> {
+async fn run_next_request(access: &Access, dir: &Path) -> Result<(), String> {
     let from = dir.to_path_buf();
     let found = run_blocking(move || LocalCommand::read_pending(&from)).await;
     let found = found.map_err(|error| error.to_string())?;
     let Some(command) = found.map_err(|error| error.to_string())? else {
         return Ok(());
     };
-    let answer = match access.run_local_command(command.clone()).await {
+    let response = match access.run_local_command(command.clone()).await {
         Ok(lines) => LocalResponse::Done(lines),
-        Err(Error::Invalid(refusal)) => LocalResponse::Refused(refusal),
+        Err(Error::Invalid(rejection)) => LocalResponse::Refused(rejection),
         Err(error) => return Err(error.to_string()),
     };
     let to = dir.to_path_buf();
-    let answered = run_blocking(move || answer.write_response(&command, &to)).await;
+    let answered = run_blocking(move || response.write_response(&command, &to)).await;
     let answered = answered.map_err(|error| error.to_string())?;
     answered.map_err(|error| error.to_string())
 }

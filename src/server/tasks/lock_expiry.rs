@@ -1,4 +1,5 @@
-//! Expires the leases, waits and offers of distributed locks through logged commands.
+//! Expires lock leases, queued waiters and locks reserved for a waiter that never acquired them, through Raft
+//! commands.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,10 +11,11 @@ use domain::state::{Command, LOCK_EXPIRIES_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Interval between checks, which is also the maximum delay after a lease has expired.
+/// Interval between checks for expired lock leases, which is also the maximum delay after a lease has
+/// expired.
 const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
-/// Timeout for applying a command. When it expires, the next check retries.
+/// Timeout for applying a lock expiry command. When it expires, the next check retries.
 const APPLY_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// Releases expired leases. Runs until its task is stopped.
@@ -25,11 +27,11 @@ pub(crate) async fn expire_leases(handle: Handle, locks: Arc<AppliedLocks>) {
         if !handle.status().leads() {
             continue;
         }
-        let over = locks.expired_steps(LOCK_EXPIRIES_MAX);
+        let over = locks.expired_leases_and_waits(LOCK_EXPIRIES_MAX);
         if over.is_empty() {
             continue;
         }
-        let command = Command::Lock(Box::new(LockEdit::End(over)));
-        failures.check(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
+        let command = Command::Lock(Box::new(LockEdit::Expire(over)));
+        failures.record_result(handle.propose(command, clock::now() + APPLY_TIMEOUT).await);
     }
 }

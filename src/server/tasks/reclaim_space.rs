@@ -1,5 +1,5 @@
-//! Discards the oldest history while writes are rejected because data volumes are nearly full. Even deleting a config
-//! frees no space until its content has left the history.
+//! Discards the oldest config history while writes are rejected because data volumes are nearly full. Even
+//! deleting a config frees no space until its content has left the history.
 //!
 //! This is the last resort. Each node first compacts its tables and its log, and then reports how much space it still
 //! needs. The leader only acts if the history is large enough to free enough space on itself and a majority, and
@@ -20,13 +20,15 @@ use engine::consensus::Handle;
 /// Interval between free space checks.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Number of consecutive checks that must find a shortage. In that time each node has compacted its log twice.
+/// Number of consecutive checks that must find too little disk space before history is deleted. In that time
+/// each node has compacted its log twice.
 const CONSECUTIVE_CHECKS_MIN: u32 = 5;
 
-/// Delay after the history was found to be too small, because measuring it reads all tables.
+/// Retry delay after the config history was found too small to free enough space, because measuring it reads
+/// all tables.
 const SMALL_HISTORY_RETRY_DELAY: Duration = Duration::from_secs(30);
 
-/// Reclaims space when needed, until its task is stopped.
+/// Deletes the oldest config history when disk space runs out, until its task is stopped.
 pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reader>) {
     // A member's disk space report only counts if it was made at or after the log index `known_index`.
     let (mut looks, mut known_index) = (0, 1);
@@ -43,13 +45,13 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
         let is_low = status.space == DiskSpaceLevel::Low || !status.raft.configuration.has_quorum(has_room);
         let can_act = status.leads()
             && status.space != DiskSpaceLevel::Critical
-            && !reader.verifier().is_state_damaged();
+            && !reader.table_verifier().is_state_damaged();
         looks = if is_low && can_act { looks + 1 } else { 0 };
         if looks <= CONSECUTIVE_CHECKS_MIN {
             continue;
         }
         let members = cluster.members().await;
-        let excess = excess_bytes(
+        let excess = bytes_to_reclaim(
             &members,
             status.identity.id,
             &status.raft.configuration,
@@ -75,15 +77,15 @@ pub(crate) async fn run(cluster: Arc<Cluster>, handle: Handle, reader: Arc<Reade
 
 async fn remove_oldest_history(handle: &Handle, reader: &Arc<Reader>, bytes: u64) -> anyhow::Result<u64> {
     let reader = Arc::clone(reader);
-    match run_blocking(move || reader.oldest_history(bytes)).await?? {
+    match run_blocking(move || reader.estimate_history_trim(bytes)).await?? {
         Some(oldest) => retention::remove_history(handle, oldest.before_ms, oldest.rows, None).await,
         None => Ok(0),
     }
 }
 
-/// The minimum size of rows to remove so that the leader and a majority have enough free space. `None` while that is
-/// unknown.
-fn excess_bytes(
+/// The minimum size of config history rows to remove so that the leader and a majority have enough free
+/// space. `None` while that is unknown.
+fn bytes_to_reclaim(
     members: &[MemberState],
     leader: NodeId,
     voters: &Configuration,
@@ -115,7 +117,7 @@ mod tests {
     use MemberDiskStatus::{Ample, Critical, Low, Unknown};
 
     #[test]
-    fn removed_size_covers_leader_and_cheapest_majority() {
+    fn reclaims_minimum_bytes_for_leader_and_majority() {
         let voters = Configuration {
             voters: [1, 2, 3].map(NodeId).into(),
             ..Configuration::default()
@@ -134,7 +136,7 @@ mod tests {
                 }
             };
             let members: Vec<MemberState> = (1..).zip(states).map(member).collect();
-            excess_bytes(&members, NodeId(1), &voters, 10)
+            bytes_to_reclaim(&members, NodeId(1), &voters, 10)
         };
         assert_eq!(excess([(Ample, 0, 0), (Low, 50, 10), (Low, 900, 10)]), Some(50));
         assert_eq!(excess([(Low, 70, 10), (Ample, 0, 0), (Ample, 0, 0)]), Some(70));

@@ -1,5 +1,5 @@
-//! Removes expired history and audit rows. The leader does this with logged commands, so that every node removes the
-//! same rows, and in small batches, so that writes are not delayed.
+//! Removes expired history and audit rows. The leader does this with Raft commands, so that every node
+//! removes the same rows, and in small batches, so that writes are not delayed.
 //!
 //! Retention is deliberately slow, so that a wrong clock causes little data loss even on a single node. Its interval
 //! uses the monotonic clock. A trim requires a wall clock that has not jumped for a whole interval, and removes at most
@@ -13,27 +13,27 @@ use crate::server::run_blocking;
 use crate::service::base::failure_log::FailureLog;
 use crate::service::base::wall_clock::WallClock;
 use domain::seeded::{self, Bug};
-use domain::state::{Command, Feature, Outcome, Reader, RetainedRow, TRIM_ROWS_MAX};
+use domain::state::{Command, Feature, Outcome, Reader, HistoryRetentionBoundary, TRIM_ROWS_MAX};
 use engine::clock;
 use engine::consensus::Handle;
 use engine::settings::{AUDIT_DAYS_DEFAULT, Settings};
 
-/// Age from which history rows are removed (docs/reference/limits.md, "Names and sizes").
+/// Age after which history rows are removed (docs/reference/limits.md, "Names and sizes").
 const HISTORY_RETENTION_MS: i64 = 30 * DAY_MS;
 
 const DAY_MS: i64 = 86_400_000;
 
-/// Maximum interval between checks whether expired rows must be removed.
+/// Maximum interval between checks whether expired history and audit rows must be removed.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Timeout for applying a batch.
+/// Timeout for applying one batch of history or audit row deletions.
 const TRIM_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// File in the data directory with the `RNACOS_AUDIT_DAYS` that this node has applied last. Missing for the default.
 const APPLIED_RETENTION_FILE: &str = "retention";
 
-/// The retention task of a node.
-pub(crate) struct Retention {
+/// The background task that deletes expired config history and audit log entries.
+pub(crate) struct RetentionTask {
     handle: Handle,
     reader: Arc<Reader>,
     clock: Arc<WallClock>,
@@ -42,14 +42,14 @@ pub(crate) struct Retention {
     applied_file: PathBuf,
 }
 
-impl Retention {
+impl RetentionTask {
     pub(crate) fn new(
         handle: Handle,
         reader: Arc<Reader>,
         clock: Arc<WallClock>,
         settings: &Settings,
-    ) -> Retention {
-        Retention {
+    ) -> RetentionTask {
+        RetentionTask {
             handle,
             reader,
             clock,
@@ -59,35 +59,39 @@ impl Retention {
         }
     }
 
-    /// Trims expired rows until its task is stopped.
+    /// Deletes expired history and audit rows until its task is stopped.
     pub(crate) async fn run(self) {
         let failures = FailureLog::new("removing expired history and audit rows");
         let (mut last, mut is_setting_applied) = (clock::now(), false);
         loop {
             tokio::time::sleep(CHECK_INTERVAL.min(self.interval)).await;
-            let may_trim = self.handle.status().leads() && !self.reader.verifier().is_state_damaged();
+            let may_trim = self.handle.status().leads() && !self.reader.table_verifier().is_state_damaged();
             if may_trim
                 && !is_setting_applied
                 && let Some(now_ms) = self.clock.trusted_now_ms()
             {
-                is_setting_applied = failures.check(self.apply_setting(now_ms).await).is_some();
+                is_setting_applied = failures
+                    .record_result(self.apply_audit_retention(now_ms).await)
+                    .is_some();
             }
-            // Followers count the intervals too. Otherwise each new leader would trim immediately.
+            // Followers also track the retention interval. Otherwise each new leader would delete rows
+            // immediately.
             if last.elapsed() < self.interval {
                 continue;
             }
             last = clock::now();
-            if may_trim && let Some(now_ms) = self.clock.stable_now_ms(self.interval) {
-                failures.check(self.trim_history(now_ms).await);
-                failures.check(self.trim_audit(now_ms, 1).await);
+            if may_trim && let Some(now_ms) = self.clock.now_ms_if_stable_for(self.interval) {
+                failures.record_result(self.trim_history(now_ms).await);
+                failures.record_result(self.trim_audit(now_ms, 1).await);
             }
         }
     }
 
-    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the days that it no longer covers.
-    async fn apply_setting(&self, now_ms: i64) -> anyhow::Result<()> {
+    /// If `RNACOS_AUDIT_DAYS` was reduced, immediately removes the audit entries outside the new retention
+    /// period.
+    async fn apply_audit_retention(&self, now_ms: i64) -> anyhow::Result<()> {
         let (file, days) = (self.applied_file.clone(), self.audit_days);
-        let before = run_blocking(move || read_days(&file)).await??;
+        let before = run_blocking(move || read_retention_days(&file)).await??;
         if days < before {
             self.trim_audit(now_ms, before - days).await?;
         }
@@ -108,7 +112,7 @@ impl Retention {
         let reader = Arc::clone(&self.reader);
         let retained =
             match reader.has_feature(Feature::OrderedRetention) && !seeded::is_enabled(Bug::ClockTrusted) {
-                true => run_blocking(move || reader.first_retained_row(expired_ms)).await??,
+                true => run_blocking(move || reader.first_unexpired_history_row(expired_ms)).await??,
                 false => None,
             };
         let rows = remove_history(&self.handle, before_ms, u64::MAX, retained).await?;
@@ -124,7 +128,7 @@ impl Retention {
             now_ms - i64::from(self.audit_days) * DAY_MS,
             Arc::clone(&self.reader),
         );
-        let oldest_ms = run_blocking(move || reader.oldest_audit_ms()).await??;
+        let oldest_ms = run_blocking(move || reader.oldest_audit_time_ms()).await??;
         let Some(oldest_ms) = oldest_ms.filter(|oldest_ms| *oldest_ms < expired_ms) else {
             return Ok(());
         };
@@ -140,7 +144,7 @@ impl Retention {
 }
 
 /// Reads the number of retention days from a file. A missing or corrupt file counts as the default.
-fn read_days(file: &Path) -> Result<u32, storage::StorageError> {
+fn read_retention_days(file: &Path) -> Result<u32, storage::StorageError> {
     let text = storage::read_whole_file(file)?.and_then(|bytes| String::from_utf8(bytes).ok());
     Ok(text
         .and_then(|text| text.trim().parse().ok())
@@ -152,7 +156,7 @@ pub(crate) async fn remove_history(
     handle: &Handle,
     before_ms: i64,
     rows_max: u64,
-    retained: Option<RetainedRow>,
+    retained: Option<HistoryRetentionBoundary>,
 ) -> anyhow::Result<u64> {
     remove_in_batches(handle, rows_max, |rows_max| Command::TrimHistory {
         before_ms,

@@ -5,9 +5,9 @@ use std::sync::Arc;
 
 use super::Identity;
 use crate::service::base::caller::Caller;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::outcome::unexpected_outcome_error;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::access::{
     ADMINISTRATOR_ROLE, Account, Actions, Directory, DirectoryEdit, DirectoryError, NAME_BYTES_MAX,
     PasswordHash,
@@ -30,11 +30,11 @@ pub struct Accounts {
     /// Whether new passwords must satisfy the password policy.
     strong_passwords: bool,
     /// Defines the roles that are mapped from SSO and LDAP groups.
-    company: Company,
+    external_auth: Company,
     stopping: Shutdown,
 }
 
-/// Filter for lists.
+/// Filter for listing users, role bindings and permissions.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct AccessFilter<'a> {
     /// User name to match; empty for all users.
@@ -42,7 +42,7 @@ pub struct AccessFilter<'a> {
     /// Role name to match; empty for all roles.
     pub role: &'a str,
     /// If true, the filters match substrings of the name, with `*` as a wildcard.
-    pub parts: bool,
+    pub is_substring: bool,
     /// If true, matching is case-insensitive.
     pub ignores_case: bool,
 }
@@ -51,7 +51,7 @@ impl AccessFilter<'_> {
     fn matches(&self, wanted: &str, name: &str) -> bool {
         let part = wanted.trim_matches('*');
         wanted.is_empty()
-            || match (self.parts, self.ignores_case) {
+            || match (self.is_substring, self.ignores_case) {
                 (true, true) => name.to_lowercase().contains(&part.to_lowercase()),
                 (true, false) => name.contains(part),
                 (false, _) => name == wanted,
@@ -68,7 +68,8 @@ pub struct RolePermission<'a> {
 }
 
 impl<'a> RolePermission<'a> {
-    /// `resource` is a pattern, `namespace:group:type/name`. `actions` is `r`, `w` or `rw`.
+    /// Creates a role permission. `resource` is a pattern, `namespace:group:type/name`. `actions` is `r`, `w`
+    /// or `rw`.
     pub fn new(role: &'a str, resource: &'a str, actions: &'a str) -> RolePermission<'a> {
         RolePermission {
             role,
@@ -84,7 +85,7 @@ impl Accounts {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             strong_passwords: settings.strong_passwords,
-            company: settings.company.clone(),
+            external_auth: settings.company.clone(),
             stopping: shared.stopping.clone(),
         }
     }
@@ -92,7 +93,7 @@ impl Accounts {
     /// Creates the first administrator and returns its name and password. A random password is used if none is given.
     ///
     /// # Errors
-    /// There is an administrator already, or the password is invalid; otherwise as for any write.
+    /// There is an administrator already, the password is invalid, or the Raft write fails.
     pub async fn create_first_administrator(
         &self,
         password: Option<&str>,
@@ -102,11 +103,11 @@ impl Accounts {
             Some(password) => password.to_owned(),
             None => domain::model::Md5::of(&rand::random::<[u8; 32]>()).to_string(),
         };
-        let edit = DirectoryEdit::Begin {
+        let edit = DirectoryEdit::CreateFirstAdmin {
             user: DEFAULT_ADMIN_NAME.into(),
             password: self.hash_new_password(&password).await?,
         };
-        self.apply_edit(edit, &Caller::without_permission_check(Identity::Nobody, from))
+        self.apply_edit(edit, &Caller::without_permission_check(Identity::Anonymous, from))
             .await?;
         Ok((DEFAULT_ADMIN_NAME, password))
     }
@@ -114,14 +115,14 @@ impl Accounts {
     /// Creates a user.
     ///
     /// # Errors
-    /// The name is taken or invalid, or the password is invalid; otherwise as for any write.
+    /// The name is taken or invalid, the password is invalid, or the Raft write fails.
     pub async fn create_user(&self, user: &str, password: &str, caller: &Caller) -> Result<()> {
-        self.check_new_user(user)?;
+        self.validate_new_user(user)?;
         let password = self.hash_new_password(password).await?;
-        self.add_user(user, password, caller).await
+        self.create_user_with_hash(user, password, caller).await
     }
 
-    fn check_new_user(&self, user: &str) -> Result<()> {
+    fn validate_new_user(&self, user: &str) -> Result<()> {
         check_name("username", user)?;
         if self.state.access_directory().user(user).is_some() {
             return Err(Error::Invalid(format!("user '{user}' already exist!")));
@@ -129,9 +130,9 @@ impl Accounts {
         Ok(())
     }
 
-    /// As [`Accounts::create_user`], with a password that is already hashed.
-    pub(super) async fn add_user(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
-        self.check_new_user(user)?;
+    /// Like [`Accounts::create_user`], with a password that is already hashed.
+    pub(super) async fn create_user_with_hash(&self, user: &str, password: PasswordHash, caller: &Caller) -> Result<()> {
+        self.validate_new_user(user)?;
         self.apply_edit(
             DirectoryEdit::CreateUser {
                 user: user.into(),
@@ -145,7 +146,7 @@ impl Accounts {
     /// Sets the password of a user. With `keep_tokens`, existing tokens stay valid until they expire.
     ///
     /// # Errors
-    /// The user does not exist, or the password is invalid; otherwise as for any write.
+    /// The user does not exist, the password is invalid, or the Raft write fails.
     pub async fn set_password(
         &self,
         user: &str,
@@ -156,11 +157,11 @@ impl Accounts {
         let directory = self.state.access_directory();
         let known = directory.user(user);
         let known = known.ok_or_else(|| Error::Invalid(format!("user {user} not exist!")))?;
-        let is_own = matches!(&caller.who, Identity::User(name) if **name == *user);
-        if is_own && known.company.is_some() {
+        let is_own = matches!(&caller.identity, Identity::User(name) if **name == *user);
+        if is_own && known.external.is_some() {
             // A local password would remain valid after the external account is closed.
-            let why = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
-            return Err(Error::Invalid(why.to_owned()));
+            let reason = "you are logged in with an SSO or LDAP account: change the password at your identity provider";
+            return Err(Error::Invalid(reason.to_owned()));
         }
         let password = self.hash_new_password(password).await?;
         let edit = DirectoryEdit::SetPassword {
@@ -174,7 +175,7 @@ impl Accounts {
     /// Deletes a user. It is not an error if the user does not exist, as in Nacos.
     ///
     /// # Errors
-    /// The user is an administrator; otherwise as for any write.
+    /// The user is an administrator, or the Raft write fails.
     pub async fn delete_user(&self, user: &str, caller: &Caller) -> Result<()> {
         let directory = self.state.access_directory();
         if directory.has_binding(user, ADMINISTRATOR_ROLE) {
@@ -190,8 +191,8 @@ impl Accounts {
     /// Assigns a role to a user.
     ///
     /// # Errors
-    /// The user does not exist or already has the role, or the role is the administrator role; otherwise as for any
-    /// write.
+    /// The user does not exist or already has the role, the role is the administrator role, or the Raft write
+    /// fails.
     pub async fn bind_role(&self, role: &str, user: &str, caller: &Caller) -> Result<()> {
         check_name("role", role)?;
         if role == ADMINISTRATOR_ROLE {
@@ -206,11 +207,11 @@ impl Accounts {
     /// audit log records this as an emergency, because a second administrator can approve the relaxation of a rule.
     ///
     /// # Errors
-    /// The user does not exist or is an administrator, or the feature level is below 5; otherwise as for any write.
+    /// The user does not exist or is an administrator, the feature level is below 5, or the Raft write fails.
     pub async fn grant_administrator(&self, user: &str, caller: &Caller) -> Result<()> {
         self.log.require_feature(
             Feature::LocalAdministrators,
-            "creating another administrator needs",
+            "additional administrator accounts",
         )?;
         self.bind_role_unchecked(ADMINISTRATOR_ROLE, user, caller).await
     }
@@ -238,7 +239,7 @@ impl Accounts {
     /// Removes a role from a user, or deletes the role if no user is given.
     ///
     /// # Errors
-    /// The user is the last administrator; otherwise as for any write.
+    /// The user is the last administrator, or the Raft write fails.
     pub async fn unbind_role(&self, role: &str, user: Option<&str>, caller: &Caller) -> Result<()> {
         let edit = match user.filter(|user| !user.is_empty()) {
             Some(user) => DirectoryEdit::Unbind {
@@ -253,7 +254,7 @@ impl Accounts {
     /// Adds or removes a permission.
     ///
     /// # Errors
-    /// The role does not exist, or an argument is invalid; otherwise as for any write.
+    /// The role does not exist, an argument is invalid, or the Raft write fails.
     pub async fn set_permission(
         &self,
         permission: RolePermission<'_>,
@@ -272,13 +273,13 @@ impl Accounts {
             && !self
                 .state
                 .access_directory()
-                .bindings()
+                .role_bindings()
                 .any(|(one, _)| one == role);
         if is_mapped {
-            if !self.company.names_role(role) {
+            if !self.external_auth.names_role(role) {
                 return Err(Error::Invalid(format!("role {role} not found!")));
             }
-            self.require_external_accounts_level()?;
+            self.require_external_accounts_feature()?;
         }
         let (role, resource) = (role.into(), resource.into());
         let edit = match there {
@@ -310,13 +311,13 @@ impl Accounts {
     }
 
     /// A page of bindings, each a role and a user.
-    pub fn bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
+    pub fn role_bindings(&self, wanted: &AccessFilter<'_>, page: PageRequest) -> Page<(String, String)> {
         let directory = self.state.access_directory();
         let is_wanted = |(role, user): &(&str, &str)| {
             wanted.matches(wanted.role, role) && wanted.matches(wanted.user, user)
         };
         let owned = |(role, user): (&str, &str)| (role.to_owned(), user.to_owned());
-        paginate(page, directory.bindings().filter(is_wanted).map(owned))
+        paginate(page, directory.role_bindings().filter(is_wanted).map(owned))
     }
 
     /// A page of permissions, each with role, resource and actions.
@@ -347,8 +348,8 @@ impl Accounts {
     /// Sets whether applications must authenticate. Applies to all nodes whose settings do not override it.
     ///
     /// # Errors
-    /// As for any write.
-    pub async fn require_logins(&self, required: bool, caller: &Caller) -> Result<()> {
+    /// The Raft write fails.
+    pub async fn set_auth_required(&self, required: bool, caller: &Caller) -> Result<()> {
         self.apply_edit(DirectoryEdit::RequireLogins(required), caller)
             .await
     }
@@ -367,28 +368,28 @@ impl Accounts {
     pub(in crate::service) async fn apply_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<()> {
         match self.propose_edit(edit, caller).await? {
             Outcome::AccessDone => Ok(()),
-            Outcome::AccessRefused(DirectoryError::Begun) => {
+            Outcome::AccessRefused(DirectoryError::AlreadyInitialized) => {
                 Err(Error::Invalid("have admin user cannot use it".to_owned()))
             }
-            Outcome::AccessRefused(refusal) => Err(Error::Invalid(refusal.to_string())),
+            Outcome::AccessRefused(rejection) => Err(Error::Invalid(rejection.to_string())),
             other => Err(unexpected_outcome_error(other)),
         }
     }
 
     pub(super) async fn propose_edit(&self, edit: DirectoryEdit, caller: &Caller) -> Result<Outcome> {
-        self.log.require_feature(Feature::AccessControl, "users need")?;
+        self.log.require_feature(Feature::AccessControl, "users")?;
         self.log.propose(caller, Command::Access(Box::new(edit))).await
     }
 
-    /// Stores the time of a login for later checks of proposals; `None` records that the account no longer exists. The
-    /// login does not wait for this write.
+    /// Stores the last login time of an external account, for later permission checks of proposals; `None`
+    /// records that the account no longer exists. The login does not wait for this write.
     pub(super) fn record_account_status(&self, account: &Account, login_ms: Option<i64>) {
         if !self.state.has_feature(Feature::AccountStatus) {
             return;
         }
         let (log, account) = (self.log.clone(), account.clone());
-        let command = Command::Access(Box::new(DirectoryEdit::CompanyAnswer { account, login_ms }));
-        self.stopping.spawn_while_running(async move {
+        let command = Command::Access(Box::new(DirectoryEdit::AccountStatus { account, login_ms }));
+        self.stopping.spawn_until_shutdown(async move {
             let deadline = clock::now() + log.write_timeout();
             if let Err(error) = log.consensus().propose(command, deadline).await {
                 tracing::warn!(%error, "failed to store the status of an external account; it will be stored at the next login");
@@ -396,10 +397,10 @@ impl Accounts {
         });
     }
 
-    pub(super) fn require_external_accounts_level(&self) -> Result<()> {
+    pub(super) fn require_external_accounts_feature(&self) -> Result<()> {
         self.log.require_feature(
             Feature::ExternalAccounts,
-            "external accounts and user locking need",
+            "external accounts and user locking",
         )
     }
 }

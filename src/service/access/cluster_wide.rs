@@ -10,13 +10,13 @@ use super::logins::{self, LoginRecord};
 use super::unauthorized_requests::{UnauthorizedRequestSummary, sort_newest_and_truncate};
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 
-/// Interval at which a node polls its peers for logouts, which it may have missed during a restart or partition.
+/// Interval at which a node polls its peers for logouts, in case it missed any during a restart or partition.
 const LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Initial polling interval, used until a peer responds, such as after startup.
 const INITIAL_LOGOUT_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Requests that would be rejected if logins were required, from all nodes and the last day.
+/// Requests that would be rejected if logins were required, as recorded on all nodes in the last 24 hours.
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -26,7 +26,7 @@ pub struct ClusterUnauthorizedRequests {
     pub observing: bool,
     /// IDs of members that did not respond.
     pub silent: Vec<u64>,
-    /// Requests, newest first, limited to the number that a page can show.
+    /// Unauthorized requests, newest first, limited to the number that a page can show.
     pub requests: Vec<UnauthorizedRequestSummary>,
 }
 
@@ -45,22 +45,22 @@ pub struct ClusterLogins {
 #[derive(Clone, Copy, Debug)]
 pub struct ClusterAccess<'a> {
     pub(super) access: &'a Access,
-    pub(super) others: &'a PeerQuerier,
+    pub(super) peers: &'a PeerQuerier,
 }
 
 impl Access {
-    /// Returns a handle for access control operations that also query the other nodes through `others`.
-    pub fn cluster_wide<'a>(&'a self, others: &'a PeerQuerier) -> ClusterAccess<'a> {
-        ClusterAccess { access: self, others }
+    /// Returns a handle for access control operations that also query the other nodes.
+    pub fn cluster_wide<'a>(&'a self, peers: &'a PeerQuerier) -> ClusterAccess<'a> {
+        ClusterAccess { access: self, peers }
     }
 }
 
 impl ClusterAccess<'_> {
     /// Requests on all nodes that would be rejected if logins were required.
     pub async fn cluster_unauthorized_requests(&self) -> ClusterUnauthorizedRequests {
-        let (mut requests, mut silent) = (self.access.observed.rows(), Vec::new());
+        let (mut requests, mut silent) = (self.access.unauthorized_requests.recent_summaries(), Vec::new());
         for (member, seen) in self
-            .others
+            .peers
             .query::<Vec<UnauthorizedRequestSummary>>(&PeerQuery::Observed {})
             .await
         {
@@ -89,7 +89,7 @@ impl ClusterAccess<'_> {
             return;
         };
         self.access.record_logouts(&[login]);
-        self.others
+        self.peers
             .broadcast(&PeerQuery::EndLogins { logins: vec![login] })
             .await;
     }
@@ -102,7 +102,7 @@ impl ClusterAccess<'_> {
         let mut pause = INITIAL_LOGOUT_POLL_INTERVAL;
         loop {
             let known = self
-                .others
+                .peers
                 .query_connected::<Vec<(u64, u64)>>(&PeerQuery::EndedLogins {})
                 .await;
             pause = if known.is_empty() {
@@ -120,12 +120,12 @@ impl ClusterAccess<'_> {
 
     /// Successful and failed logins on all nodes.
     pub async fn cluster_logins(&self) -> ClusterLogins {
-        let here = self.others.own_id();
+        let here = self.peers.own_id();
         let of_node =
             |node: u64, rows: Vec<LoginRecord>| rows.into_iter().map(move |row| LoginRecord { node, ..row });
         let mut all: Vec<_> = of_node(here, self.access.logins()).collect();
         let mut silent = Vec::new();
-        for (member, rows) in self.others.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
+        for (member, rows) in self.peers.query::<Vec<LoginRecord>>(&PeerQuery::Logins {}).await {
             match rows {
                 Some(rows) => all.extend(of_node(member.id.0, rows)),
                 None => silent.push(member.id.0),

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use std::net::IpAddr;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use identity::SetUpError;
+use identity::SetupError;
 use identity::ldap::{LdapAuthenticator, LdapOutcome};
 use identity::oidc::OidcAuthenticator;
 use serde::{Deserialize, Serialize};
@@ -28,7 +28,8 @@ use engine::settings;
 /// Maximum number of unlinked accounts that a node tracks; the oldest is evicted.
 const UNLINKED_ACCOUNTS_MAX: usize = 1_000;
 
-/// A login that changes nothing is stored only if the last stored login is older than this, in milliseconds.
+/// An SSO or LDAP login that changes no account data is stored only if the last stored login is older than
+/// this, in milliseconds.
 const LOGIN_RECORD_INTERVAL_MS: i64 = 3_600_000;
 
 /// Authenticates external accounts through LDAP and SSO.
@@ -37,7 +38,7 @@ pub struct ExternalAuthenticator {
     ldap: Option<LdapAuthenticator>,
     pub(super) oidc: Option<OidcAuthenticator>,
     /// Accounts that could not log in, because another user has their name.
-    strangers: Mutex<VecDeque<UnlinkedAccount>>,
+    unlinked_accounts: Mutex<VecDeque<UnlinkedAccount>>,
 }
 
 /// An external account that cannot log in, because another user has its name. An administrator can link the two.
@@ -49,9 +50,9 @@ pub struct UnlinkedAccount {
     pub user: String,
     /// `ldap`, or the address of the provider.
     pub source: String,
-    /// Stable ID of the account in the external source.
+    /// Stable ID of the account in LDAP or at the identity provider.
     pub id: String,
-    /// Current name in the external source.
+    /// Current account name in LDAP or at the identity provider.
     pub name: String,
     /// Time of the last attempt, as Unix time in milliseconds.
     pub at_ms: i64,
@@ -65,7 +66,7 @@ impl ExternalAuthenticator {
     pub fn new(
         settings: &settings::Company,
         proxy: Option<settings::Proxy>,
-    ) -> std::result::Result<ExternalAuthenticator, SetUpError> {
+    ) -> std::result::Result<ExternalAuthenticator, SetupError> {
         Ok(ExternalAuthenticator {
             ldap: settings.ldap.as_ref().map(LdapAuthenticator::new).transpose()?,
             oidc: settings
@@ -73,16 +74,18 @@ impl ExternalAuthenticator {
                 .as_ref()
                 .map(|oidc| OidcAuthenticator::new(oidc, proxy))
                 .transpose()?,
-            strangers: Mutex::default(),
+            unlinked_accounts: Mutex::default(),
         })
     }
 
     fn unlinked_accounts(&self) -> MutexGuard<'_, VecDeque<UnlinkedAccount>> {
-        self.strangers.lock().unwrap_or_else(PoisonError::into_inner)
+        self.unlinked_accounts
+            .lock()
+            .unwrap_or_else(PoisonError::into_inner)
     }
 
     fn record_unlinked_account(&self, login: &ExternalLogin) {
-        let Account { source, id, name } = &login.company.account;
+        let Account { source, id, name } = &login.external.account;
         let mut strangers = self.unlinked_accounts();
         strangers.retain(|one| (&*one.source, &*one.id) != (&**source, &**id));
         if strangers.len() == UNLINKED_ACCOUNTS_MAX {
@@ -101,13 +104,13 @@ impl ExternalAuthenticator {
 impl Access {
     /// The reason why the LDAP server is unavailable; `None` if it responds or is not configured.
     pub fn ldap_failure(&self) -> Option<String> {
-        self.company.ldap.as_ref()?.failure()
+        self.external_auth.ldap.as_ref()?.unavailability_reason()
     }
 
     /// Accounts that could not log in on this node, because another user has their name.
     pub(in crate::service) fn unlinked_accounts(&self) -> Vec<UnlinkedAccount> {
         let directory = self.directory();
-        let strangers = self.company.unlinked_accounts();
+        let strangers = self.external_auth.unlinked_accounts();
         let linked = |one: &&UnlinkedAccount| directory.user_of_account(&one.source, &one.id).is_none();
         strangers.iter().filter(linked).cloned().collect()
     }
@@ -120,7 +123,7 @@ impl Access {
         password: &str,
         from: IpAddr,
     ) -> Option<std::result::Result<Arc<str>, AccessDenied>> {
-        let ldap = self.company.ldap.as_ref()?;
+        let ldap = self.external_auth.ldap.as_ref()?;
         let is_local = || {
             let directory = self.directory();
             !directory.is_initialized() || local_password_hash(&directory, user).is_some()
@@ -159,17 +162,17 @@ impl Access {
         let known = self
             .directory()
             .user(&user.to_lowercase())
-            .and_then(|user| user.company.clone());
-        let known = known.filter(|known| &*known.account.source == LDAP && !known.has_left);
+            .and_then(|user| user.external.clone());
+        let known = known.filter(|known| &*known.account.source == LDAP && !known.is_deactivated);
         let id = known.as_ref().map(|known| &*known.account.id);
-        // The second attempt handles a cached account whose user was deleted locally.
+        // Try twice: the first attempt may find a cached account whose user was deleted locally.
         for _ in 0..2 {
             let enter = async |login| self.record_external_login(login, from).await.map(drop);
             match ldap.check_credentials(user, password, id, enter).await {
                 Err(denied) => return Some(Err(denied)),
-                Ok(LdapOutcome::Silent) => return Some(Err(AccessDenied::CompanySilent)),
-                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::Gone)) => {
-                    if let (LdapOutcome::Gone, Some(known)) = (verdict, &known) {
+                Ok(LdapOutcome::Unavailable) => return Some(Err(AccessDenied::ProviderUnavailable)),
+                Ok(verdict @ (LdapOutcome::Refused | LdapOutcome::AccountRemoved)) => {
+                    if let (LdapOutcome::AccountRemoved, Some(known)) = (verdict, &known) {
                         self.accounts.record_account_status(&known.account, None);
                     }
                     if is_new {
@@ -179,7 +182,7 @@ impl Access {
                     }
                     return None;
                 }
-                Ok(LdapOutcome::Proven(id)) => {
+                Ok(LdapOutcome::Authenticated(id)) => {
                     let directory = self.directory();
                     let Some(name) = directory.user_of_account(LDAP, &id) else {
                         ldap.evict_credentials(user, password);
@@ -207,18 +210,18 @@ impl Access {
         from: IpAddr,
     ) -> std::result::Result<Arc<str>, AccessDenied> {
         let directory = self.directory();
-        let account = &login.company.account;
+        let account = &login.external.account;
         let (source, id) = (Arc::clone(&account.source), Arc::clone(&account.id));
         if let Some(name) = directory.user_of_account(&source, &id) {
             let user = directory.user(name);
             if user.is_some_and(|user| user.locked) {
                 return Err(AccessDenied::Locked);
             }
-            let known = user.and_then(|user| user.company.as_ref());
-            if let Some(known) = known.filter(|known| known.has_same_login_data(&login.company)) {
-                if login.company.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
+            let known = user.and_then(|user| user.external.as_ref());
+            if let Some(known) = known.filter(|known| known.has_same_login_data(&login.external)) {
+                if login.external.login_ms.saturating_sub(known.login_ms) > LOGIN_RECORD_INTERVAL_MS {
                     self.accounts
-                        .record_account_status(account, Some(login.company.login_ms));
+                        .record_account_status(account, Some(login.external.login_ms));
                 }
                 return Ok(Arc::clone(name));
             }
@@ -230,13 +233,13 @@ impl Access {
         // The account may have been renamed.
         let known = directory.user_of_account(&source, &id).cloned();
         let who = Identity::User(known.unwrap_or_else(|| login.user.as_ref().into()));
-        if self.accounts.require_external_accounts_level().is_err() {
+        if self.accounts.require_external_accounts_feature().is_err() {
             return Err(AccessDenied::NotStored);
         }
         let stored = self
             .accounts
             .propose_edit(
-                DirectoryEdit::CompanyLogin(login.clone()),
+                DirectoryEdit::ExternalLogin(login.clone()),
                 &Caller::without_permission_check(who, from),
             )
             .await;
@@ -247,19 +250,19 @@ impl Access {
             }
             Ok(Outcome::AccessRefused(DirectoryError::NameTaken)) => Err(self.reject_name_conflict(&login)),
             Ok(Outcome::AccessRefused(DirectoryError::Locked)) => Err(AccessDenied::Locked),
-            Ok(Outcome::AccessRefused(DirectoryError::NotBegun)) => Err(AccessDenied::NoAdministrator),
+            Ok(Outcome::AccessRefused(DirectoryError::NotInitialized)) => Err(AccessDenied::NoAdministrator),
             other => {
-                let why = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
-                tracing::warn!(user = %login.user, "failed to store the login of an external account: {why}");
+                let reason = other.map_or_else(|error| error.to_string(), |outcome| format!("{outcome:?}"));
+                tracing::warn!(user = %login.user, "failed to store the login of an external account: {reason}");
                 Err(AccessDenied::NotStored)
             }
         }
     }
 
     fn reject_name_conflict(&self, login: &ExternalLogin) -> AccessDenied {
-        self.company.record_unlinked_account(login);
+        self.external_auth.record_unlinked_account(login);
         tracing::warn!(
-            target: "rnacos::audit", user = %login.user, source = %login.company.account.source,
+            target: "rnacos::audit", user = %login.user, source = %login.external.account.source,
             "an external account has the same name as an existing user; an administrator can link them"
         );
         AccessDenied::NameTaken
@@ -268,8 +271,8 @@ impl Access {
     /// Links a user to an external account. The user can no longer log in with a local password.
     ///
     /// # Errors
-    /// The user does not exist or is the last administrator, or the account is already linked; otherwise as for any
-    /// write.
+    /// The user does not exist or is the last administrator, the account is already linked, or the Raft write
+    /// fails.
     pub async fn link_external_account(&self, user: &str, account: Account, caller: &Caller) -> Result<()> {
         check_name("source", &account.source)?;
         check_name("id", &account.id)?;
@@ -279,7 +282,7 @@ impl Access {
                 "the account is already linked to user {other}"
             )));
         }
-        self.accounts.require_external_accounts_level()?;
+        self.accounts.require_external_accounts_feature()?;
         let user = user.into();
         self.accounts
             .apply_edit(DirectoryEdit::Link { user, account }, caller)
@@ -289,9 +292,9 @@ impl Access {
     /// Locks or unlocks a user. Locking revokes all tokens of the user.
     ///
     /// # Errors
-    /// The user does not exist, or is the last administrator; otherwise as for any write.
+    /// The user does not exist or is the last administrator, or the Raft write fails.
     pub async fn set_user_locked(&self, user: &str, locked: bool, caller: &Caller) -> Result<()> {
-        self.accounts.require_external_accounts_level()?;
+        self.accounts.require_external_accounts_feature()?;
         let user = user.into();
         self.accounts
             .apply_edit(DirectoryEdit::LockUser { user, locked }, caller)
@@ -302,7 +305,7 @@ impl Access {
 /// True if the name is unavailable for a new user: another user has it (ignoring case), or it is reserved in the audit
 /// log.
 fn is_user_name_taken<'u>(name: &str, mut users: impl Iterator<Item = &'u str>) -> bool {
-    let is_reserved = [Identity::Server, Identity::Machine]
+    let is_reserved = [Identity::Server, Identity::LocalCli]
         .iter()
         .any(|other| other.name() == name)
         || ["token ", "client ", "person "]

@@ -1,4 +1,4 @@
-//! The permissions of the caller of one request, for resources that only the handler or the service knows.
+//! Permission checks for resources that are only known once the request is being handled.
 
 use std::sync::Arc;
 
@@ -16,24 +16,28 @@ impl Access {
     /// The caller does not have the permission.
     pub fn check_caller_permission(&self, caller: &Caller, needs: &AccessRequirement<'_>) -> Result<()> {
         if self.requires_auth(caller.area) {
-            self.check_permission(&caller.who, needs)?;
-            // Writes are confirmed against the revision at which the request was admitted, so that revision must also
-            // allow them.
+            self.check_permission(&caller.identity, needs)?;
+            // The state machine verifies a write against the access control revision at which its request was
+            // admitted, so the permission must exist in that revision too.
             if let Some(admitted) = &caller.authorization
                 && admitted.directory.revision() != self.state.access_revision()
             {
-                self.check_permission_with_directory(|| Arc::clone(&admitted.directory), &caller.who, needs)?;
+                self.check_permission_with_directory(
+                    || Arc::clone(&admitted.directory),
+                    &caller.identity,
+                    needs,
+                )?;
             }
-        } else if caller.asked.is_some() {
-            self.record_served(caller, self.check_permission(&caller.who, needs).err());
+        } else if caller.request_info.is_some() {
+            self.record_unenforced_denial(caller, self.check_permission(&caller.identity, needs).err());
         }
         Ok(())
     }
 
     /// Records a request that would be rejected if logins were required.
-    fn record_served(&self, caller: &Caller, denied: Option<AccessDenied>) {
+    fn record_unenforced_denial(&self, caller: &Caller, denied: Option<AccessDenied>) {
         if let Some((request, denied)) = unauthorized_request(caller).zip(denied) {
-            self.observed.record_served(&request, denied);
+            self.unauthorized_requests.record_served(&request, denied);
         }
     }
 }
@@ -57,7 +61,7 @@ impl CallerPermissions {
     /// Checks the permission for a resource.
     ///
     /// # Errors
-    /// As [`Access::check_caller_permission`].
+    /// Same as [`Access::check_caller_permission`].
     pub fn check_permission(&self, resource: &Resource<'_>, action: Action) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Resource(*resource, action))
@@ -73,14 +77,14 @@ impl CallerPermissions {
         resources: impl Iterator<Item = Resource<'r>>,
         action: Action,
     ) -> Result<()> {
-        let (mut is_some_permitted, mut refused) = (false, None);
+        let (mut is_some_permitted, mut rejected) = (false, None);
         for resource in resources {
             match self.check_permission(&resource, action) {
                 Ok(()) => is_some_permitted = true,
-                Err(error) => refused = Some(error),
+                Err(error) => rejected = Some(error),
             }
         }
-        match refused {
+        match rejected {
             Some(error) if !is_some_permitted => return Err(error),
             Some(_) => self.record_rejected(AccessDenied::NotAllowed),
             None => {}
@@ -91,7 +95,7 @@ impl CallerPermissions {
     /// Checks the permission for an operation that affects all namespaces.
     ///
     /// # Errors
-    /// As [`Access::check_caller_permission`].
+    /// Same as [`Access::check_caller_permission`].
     pub fn require_administrator(&self) -> Result<()> {
         self.access
             .check_caller_permission(&self.caller, &AccessRequirement::Administrator)
@@ -103,14 +107,14 @@ impl CallerPermissions {
     /// The caller may read nothing in that scope.
     pub fn visibility_filter(&self, kind: Kind, namespace: Option<&NamespaceId>) -> Result<VisibilityFilter> {
         let CallerPermissions { access, caller } = self;
-        let find = || access.visibility_filter(&caller.who, kind, namespace.map(NamespaceId::as_str));
+        let find = || access.visibility_filter(&caller.identity, kind, namespace.map(NamespaceId::as_str));
         if access.requires_auth(caller.area) {
             return Ok(find()?);
         }
-        if caller.asked.is_some() {
-            access.record_served(caller, find().err());
+        if caller.request_info.is_some() {
+            access.record_unenforced_denial(caller, find().err());
         }
-        Ok(VisibilityFilter::everything())
+        Ok(VisibilityFilter::allow_all())
     }
 
     /// Whether the caller may read any config, service or entry of the AI registry in a namespace.
@@ -121,27 +125,30 @@ impl CallerPermissions {
             .any(|kind| self.visibility_filter(kind, Some(namespace)).is_ok())
     }
 
-    /// As [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the caller may read nothing.
+    /// Like [`CallerPermissions::visibility_filter`] for all namespaces, for a list that is empty if the
+    /// caller may read nothing.
     pub fn visibility_filter_or_empty(&self, kind: Kind) -> VisibilityFilter {
         self.visibility_filter(kind, None)
-            .unwrap_or_else(|_denied| VisibilityFilter::nothing())
+            .unwrap_or_else(|_denied| VisibilityFilter::deny_all())
     }
 
     /// Records that the request, or a part of it, was rejected.
     pub fn record_rejected(&self, denied: AccessDenied) {
         if let Some(request) = unauthorized_request(&self.caller) {
-            self.access.observed.record_rejected(&request, denied);
+            self.access
+                .unauthorized_requests
+                .record_rejected(&request, denied);
         }
     }
 }
 
 fn unauthorized_request(caller: &Caller) -> Option<UnauthorizedRequest<'_>> {
-    let asked = caller.asked.as_ref()?;
+    let asked = caller.request_info.as_ref()?;
     Some(UnauthorizedRequest {
         from: caller.address?,
         client: &asked.client,
         application: &asked.application,
         user: caller.user(),
-        asked: (asked.method, &asked.request),
+        operation: (asked.method, &asked.request),
     })
 }

@@ -15,16 +15,16 @@ use engine::clock;
 use engine::cluster::FailureLogLimiter;
 use engine::settings::Guarded;
 
-/// Maximum number of distinct rows. Additional requests are only counted.
+/// Maximum number of entries in the unauthorized request log. Additional requests are only counted.
 const ROWS_MAX: usize = 10_000;
 
-/// Maximum number of rows that a node returns, latest first.
+/// Maximum number of unauthorized request entries that a node returns, latest first.
 pub(crate) const LISTED_MAX: usize = 1_000;
 
 /// Maximum length of each string that a client reports about itself, in bytes.
 const TEXT_BYTES_MAX: usize = 128;
 
-/// Time after which a row without new requests is removed, in milliseconds.
+/// Time after which an idle entry of the unauthorized request log is removed, in milliseconds.
 const RETENTION_MS: i64 = 24 * 3_600 * 1_000;
 
 /// A request that is rejected, or would be if logins were required.
@@ -39,10 +39,10 @@ pub struct UnauthorizedRequest<'a> {
     /// The user, or the name that the client claims.
     pub user: &'a str,
     /// HTTP method and path, or `gRPC` and the type of the request.
-    pub asked: (&'static str, &'a str),
+    pub operation: (&'static str, &'a str),
 }
 
-/// Requests of the same kind from the same client.
+/// Summary of the unauthorized requests of one kind from one client.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -74,17 +74,17 @@ pub struct UnauthorizedRequestSummary {
     pub last_ms: i64,
 }
 
-/// Requests recorded on this node.
+/// Unauthorized requests recorded on this node.
 #[derive(Debug)]
 pub struct UnauthorizedRequestLog {
     rows: Mutex<HashMap<u64, UnauthorizedRequestSummary>>,
     hasher: RandomState,
     /// Number of served requests that would be rejected if logins were required.
-    refusable: AtomicU64,
+    would_reject: AtomicU64,
     /// Number of rejected requests.
-    refused: AtomicU64,
+    rejected: AtomicU64,
     /// Addresses whose rejected requests were logged recently.
-    logged: FailureLogLimiter<IpAddr>,
+    log_limiter: FailureLogLimiter<IpAddr>,
 }
 
 impl Default for UnauthorizedRequestLog {
@@ -92,20 +92,20 @@ impl Default for UnauthorizedRequestLog {
         UnauthorizedRequestLog {
             rows: Mutex::default(),
             hasher: RandomState::default(),
-            refusable: AtomicU64::new(0),
-            refused: AtomicU64::new(0),
-            logged: FailureLogLimiter::new(),
+            would_reject: AtomicU64::new(0),
+            rejected: AtomicU64::new(0),
+            log_limiter: FailureLogLimiter::new(),
         }
     }
 }
 
-/// Outcome of a request.
+/// Whether an unauthorized request was served or rejected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 enum RequestDisposition {
     /// Served, because no login was required.
     Served,
-    /// Rejected.
-    Refused,
+    /// Rejected, because logins are required.
+    Rejected,
 }
 
 impl UnauthorizedRequestLog {
@@ -116,14 +116,14 @@ impl UnauthorizedRequestLog {
 
     /// Records a rejected request. Also logs it, at most once a minute per address.
     pub fn record_rejected(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.record(request, RequestDisposition::Refused, denied, clock::wall_ms());
-        if let Some(silent) = self.logged.record(request.from, clock::now()) {
+        self.record(request, RequestDisposition::Rejected, denied, clock::wall_ms());
+        if let Some(silent) = self.log_limiter.record(request.from, clock::now()) {
             let UnauthorizedRequest {
                 from,
                 client,
                 application,
                 user,
-                asked: (verb, what),
+                operation: (verb, what),
             } = *request;
             tracing::warn!(
                 target: "rnacos::audit", %from, client, application, user, silent,
@@ -135,21 +135,21 @@ impl UnauthorizedRequestLog {
     /// Records that a client still has a subscription or similar state that would now be rejected. The original request
     /// may be old, so it is not counted.
     pub fn record_existing_subscription(&self, request: &UnauthorizedRequest<'_>, denied: AccessDenied) {
-        self.add_to_row(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
+        self.increment_request_count(request, RequestDisposition::Served, denied, clock::wall_ms(), 0);
     }
 
     /// Total number of served requests that would be rejected if logins were required.
-    pub fn would_reject_count(&self) -> u64 {
-        self.refusable.load(Ordering::Relaxed)
+    pub fn unenforced_denial_count(&self) -> u64 {
+        self.would_reject.load(Ordering::Relaxed)
     }
 
     /// Total number of rejected application requests.
     pub fn rejected_count(&self) -> u64 {
-        self.refused.load(Ordering::Relaxed)
+        self.rejected.load(Ordering::Relaxed)
     }
 
-    /// Rows of this node from the last day, latest first.
-    pub fn rows(&self) -> Vec<UnauthorizedRequestSummary> {
+    /// Unauthorized requests on this node from the last day, latest first.
+    pub fn recent_summaries(&self) -> Vec<UnauthorizedRequestSummary> {
         self.list(clock::wall_ms())
     }
 
@@ -161,15 +161,15 @@ impl UnauthorizedRequestLog {
         now_ms: i64,
     ) {
         let count = match answered {
-            RequestDisposition::Served => &self.refusable,
-            RequestDisposition::Refused => &self.refused,
+            RequestDisposition::Served => &self.would_reject,
+            RequestDisposition::Rejected => &self.rejected,
         };
         count.fetch_add(1, Ordering::Relaxed);
-        self.add_to_row(request, answered, denied, now_ms, 1);
+        self.increment_request_count(request, answered, denied, now_ms, 1);
     }
 
-    /// Adds `more` requests to a row, which is created if necessary.
-    fn add_to_row(
+    /// Increases the request count of a row by `more`, creating the row if necessary.
+    fn increment_request_count(
         &self,
         request: &UnauthorizedRequest<'_>,
         answered: RequestDisposition,
@@ -182,16 +182,16 @@ impl UnauthorizedRequestLog {
             client,
             application,
             user,
-            asked,
+            operation,
         } = *request;
         let key = self
             .hasher
-            .hash_one((from, client, application, user, asked, answered));
+            .hash_one((from, client, application, user, operation, answered));
         let mut rows = self.rows.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(seen) = rows.get_mut(&key) {
             seen.count += more;
             seen.last_ms = now_ms;
-            if answered == RequestDisposition::Refused {
+            if answered == RequestDisposition::Rejected {
                 seen.reason = denied.to_string();
             }
             return;
@@ -208,9 +208,9 @@ impl UnauthorizedRequestLog {
             application: truncate(application),
             user: truncate(user),
             source: String::new(),
-            request: format!("{} {}", asked.0, asked.1),
+            request: format!("{} {}", operation.0, operation.1),
             reason: denied.to_string(),
-            refused: answered == RequestDisposition::Refused,
+            refused: answered == RequestDisposition::Rejected,
             count: 1,
             first_ms: now_ms,
             last_ms: now_ms,
@@ -228,7 +228,7 @@ impl UnauthorizedRequestLog {
     }
 }
 
-/// Sorts rows and keeps the first [`LISTED_MAX`].
+/// Sorts request summaries, newest first, and keeps the first [`LISTED_MAX`].
 pub(crate) fn sort_newest_and_truncate(rows: &mut Vec<UnauthorizedRequestSummary>) {
     rows.sort_by(|one, other| {
         let place = |row: &UnauthorizedRequestSummary| (row.address.clone(), row.request.clone());
@@ -272,14 +272,14 @@ impl Access {
             .filter(|_| has_ended)
             .and_then(|token| self.keys()?.verify_token(token, 0).ok());
         match (who, claims, credentials.login) {
-            (Identity::Nobody, Some(claims), _) => {
+            (Identity::Anonymous, Some(claims), _) => {
                 let directory = self.directory();
                 let is_locked = directory
                     .user(&claims.user)
                     .is_some_and(|user| user.locked && user.created == claims.created);
                 (claims.user, if is_locked { AccessDenied::Locked } else { denied })
             }
-            (Identity::Nobody, None, Some((user, _))) => (user.to_owned(), denied),
+            (Identity::Anonymous, None, Some((user, _))) => (user.to_owned(), denied),
             _ => (who.name().to_owned(), denied),
         }
     }
@@ -291,13 +291,13 @@ mod tests {
 
     use super::*;
 
-    fn request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
+    fn unauthorized_request(client: &str, last: u8) -> UnauthorizedRequest<'_> {
         UnauthorizedRequest {
             from: IpAddr::V4(Ipv4Addr::new(10, 0, 0, last)),
             client,
             application: "",
             user: "",
-            asked: ("GET", "/v1/cs/configs"),
+            operation: ("GET", "/v1/cs/configs"),
         }
     }
 
@@ -305,20 +305,20 @@ mod tests {
     fn identical_requests_merge_and_expire_after_one_day() {
         let observed = UnauthorizedRequestLog::default();
         observed.record(
-            &request("a", 1),
+            &unauthorized_request("a", 1),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             10,
         );
         observed.record(
-            &request("a", 1),
+            &unauthorized_request("a", 1),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             20,
         );
         observed.record(
-            &request("a", 2),
-            RequestDisposition::Refused,
+            &unauthorized_request("a", 2),
+            RequestDisposition::Rejected,
             AccessDenied::NotAllowed,
             30,
         );
@@ -336,7 +336,7 @@ mod tests {
         let observed = UnauthorizedRequestLog::default();
         for number in 0..ROWS_MAX + 10 {
             observed.record(
-                &request(&number.to_string(), 1),
+                &unauthorized_request(&number.to_string(), 1),
                 RequestDisposition::Served,
                 AccessDenied::NoUser,
                 1,
@@ -344,7 +344,7 @@ mod tests {
         }
         let last = "ä".repeat(100);
         observed.record(
-            &request(&last, 2),
+            &unauthorized_request(&last, 2),
             RequestDisposition::Served,
             AccessDenied::NoUser,
             RETENTION_MS + 1,
@@ -352,6 +352,9 @@ mod tests {
         let list = observed.list(RETENTION_MS + 1);
         assert_eq!(list.len(), 1, "a new row takes the place of old ones");
         assert!(list.iter().all(|seen| seen.client.len() <= TEXT_BYTES_MAX));
-        assert_eq!(observed.refusable.load(Ordering::Relaxed), ROWS_MAX as u64 + 11);
+        assert_eq!(
+            observed.would_reject.load(Ordering::Relaxed),
+            ROWS_MAX as u64 + 11
+        );
     }
 }

@@ -17,7 +17,8 @@ const PLACEHOLDER_TOKEN: &str = "AUTH_DISABLED";
 /// become required.
 const PLACEHOLDER_TOKEN_TTL_S: u32 = 600;
 
-/// How long a login waits for the data that the leader stores after the first start, and the polling interval.
+/// How long a login waits for the leader to store the first administrator and the token secret after the
+/// first start, and the polling interval.
 const BOOTSTRAP_WAIT: Duration = Duration::from_secs(2);
 const BOOTSTRAP_POLL_INTERVAL: Duration = Duration::from_millis(20);
 
@@ -54,7 +55,7 @@ impl Access {
         })
         .await;
         let known = match self.check_password(user, password, from).await {
-            Ok(user) if strict && self.is_only_for_applications(&Identity::User(Arc::clone(&user))) => {
+            Ok(user) if strict && self.is_console_login_denied(&Identity::User(Arc::clone(&user))) => {
                 return Err(AccessDenied::OnlyForApplications);
             }
             Ok(user) => {
@@ -150,7 +151,7 @@ impl Access {
         mark: PasswordFingerprint,
         from: IpAddr,
     ) -> AccessDenied {
-        self.failures.record(from, user, mark);
+        self.failures.record_failure(from, user, mark);
         self.logins.record(LoginResult::Refused, user, from);
         tracing::warn!(target: "rnacos::audit", %user, %from, "login failed");
         AccessDenied::NoUser
@@ -167,11 +168,12 @@ impl Access {
         }
     }
 
-    /// The setup code, which is printed to the log of every node and proves access to that log. It is the same on all
-    /// nodes. `None` while the cluster has no secret to derive it from, and once an administrator has been created.
+    /// The setup code for creating the first administrator. It is printed to the log of every node and proves
+    /// access to that log. It is the same on all nodes. `None` while the cluster has no secret to derive it
+    /// from, and once an administrator has been created.
     pub fn setup_code(&self) -> Option<String> {
         let directory = self.directory();
-        let secret = directory.secret().filter(|_| !directory.is_initialized())?;
+        let secret = directory.generated_secret().filter(|_| !directory.is_initialized())?;
         let code = domain::model::Md5::of(format!("set-up code of {secret}").as_bytes()).to_string();
         code.get(..12).map(str::to_owned)
     }
@@ -216,5 +218,5 @@ impl<'a> Credentials<'a> {
 /// The hash of a local password. External users have none.
 pub(super) fn local_password_hash(directory: &Directory, user: &str) -> Option<PasswordHash> {
     let user = directory.user(user)?;
-    user.company.is_none().then(|| user.password.clone())
+    user.external.is_none().then(|| user.password.clone())
 }

@@ -4,12 +4,12 @@ use std::sync::Arc;
 
 use serde_json::Value;
 
-use super::store::{Document, Store, ai_rejection_error, check_version, retry_on_conflict};
+use super::store::{AiConfigDocument, AiStore, ai_rejection_error, check_version, retry_on_conflict};
 use crate::service::base::caller::Caller;
 use crate::service::naming::ServiceName;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::agent::{self, InvalidAgentCard, Summary};
+use domain::ai::agent::{self, AgentSummary, InvalidAgentCard};
 use domain::ai::{Object, name_from_service_name, string_field};
 use domain::config::batch::StepPrecondition;
 use domain::config::{Entry, Pattern, Query};
@@ -30,8 +30,8 @@ pub struct AgentRelease {
     pub registration_type: String,
     /// Whether the version becomes the latest one.
     pub as_latest: bool,
-    /// Whether the agent is created if missing, and an existing version is not an error. SDKs rely on this; operators
-    /// use separate requests to create and update agents.
+    /// Upsert mode: a missing agent is created, and an existing version is not an error. SDKs rely on this;
+    /// operators use separate requests to create and update agents.
     pub is_by_client: bool,
 }
 
@@ -53,14 +53,14 @@ fn version_not_found(name: &str, version: &str) -> Error {
 /// The agents of the AI registry.
 #[derive(Debug)]
 pub struct Agents {
-    pub(super) store: Store,
+    pub(super) store: AiStore,
 }
 
 impl Agents {
-    /// Creates an agent, or releases a version as an SDK does.
+    /// Creates an agent, or, for an SDK request, adds a version to an existing agent.
     ///
     /// # Errors
-    /// The card is invalid, or an operator creates an agent that already exists; otherwise as for any release.
+    /// The card is invalid, an operator creates an agent that already exists, or the release fails.
     pub async fn release(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
@@ -78,10 +78,11 @@ impl Agents {
         .await
     }
 
-    /// Updates an agent as an operator does: adds a version, or marks an existing one as the latest.
+    /// Updates an existing agent: adds a version, or marks an existing one as the latest.
     ///
     /// # Errors
-    /// The agent does not exist, or the version exists with different content; otherwise as [`Agents::release`].
+    /// The agent does not exist, or the version exists with different content; for other errors, see
+    /// [`Agents::release`].
     pub async fn update(&self, new: &AgentRelease, caller: &Caller) -> Result<ReleaseResult> {
         let card = &self.validated_card(new, caller)?;
         let [name, version] = ["name", "version"].map(|field| string_field(card, field).unwrap_or_default());
@@ -101,7 +102,7 @@ impl Agents {
         .await
     }
 
-    /// Validates the card and returns it in both formats.
+    /// Validates an agent card and returns it with the fields of both A2A card formats.
     fn validated_card(&self, new: &AgentRelease, caller: &Caller) -> Result<Object> {
         self.store.check_write_permission(
             caller,
@@ -117,11 +118,11 @@ impl Agents {
         &self,
         release: &AgentRelease,
         card: &Object,
-        known: Option<(Arc<Entry>, Summary)>,
+        known: Option<(Arc<Entry>, AgentSummary)>,
         caller: &Caller,
     ) -> Result<Release> {
         let namespace = &release.namespace;
-        let expected = known.as_ref().map_or(StepPrecondition::Nothing, |(entry, _)| {
+        let expected = known.as_ref().map_or(StepPrecondition::Absent, |(entry, _)| {
             StepPrecondition::Content(entry.md5)
         });
         let mut summary = known.map(|(_, summary)| summary).unwrap_or_default();
@@ -145,11 +146,11 @@ impl Agents {
             );
             return Err(ai_rejection_error(AiRejection::AgentVersionExists, text));
         }
-        summary.release(card, &registration_type, release.as_latest, clock::wall_ms());
+        summary.release_version(card, &registration_type, release.as_latest, clock::wall_ms());
         let mut stored = card.clone();
         stored.insert("registrationType".to_owned(), registration_type.into());
         let mut changes = Release::for_ai_entry(namespace, name);
-        let card = Document {
+        let card = AiConfigDocument {
             key: ConfigKey::new(
                 namespace,
                 agent::AGENT_CARD_GROUP,
@@ -158,25 +159,25 @@ impl Agents {
             content: Value::Object(stored).to_string(),
             name,
             tags: agent::CARD_TAG.to_owned(),
-            expected: StepPrecondition::Anything,
+            expected: StepPrecondition::Any,
         };
         self.store.add_publish_step(&mut changes, card, caller)?;
         self.store.add_publish_step(
             &mut changes,
-            summary_document(namespace, name, &summary, expected),
+            agent_summary_config(namespace, name, &summary, expected),
             caller,
         )?;
         Ok(changes)
     }
 
-    fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, Summary)> {
+    fn agent_summary(&self, namespace: &NamespaceId, name: &str) -> Option<(Arc<Entry>, AgentSummary)> {
         let key = ConfigKey::new(
             namespace,
             agent::AGENT_SUMMARY_GROUP,
             &agent::encode_agent_name(name),
         );
         let entry = self.store.configs.state.get(&key)?;
-        let summary = Summary::read(&entry.content)?;
+        let summary = AgentSummary::parse(&entry.content)?;
         Some((entry, summary))
     }
 
@@ -219,7 +220,8 @@ impl Agents {
     /// the source of the addresses; blank uses the released value.
     ///
     /// # Errors
-    /// The card does not exist, this node has not loaded all instances yet, or as [`Agents::service`].
+    /// The card does not exist, this node has not loaded all instances yet, or [`Agents::endpoint_service`]
+    /// fails.
     pub fn card(
         &self,
         namespace: &NamespaceId,
@@ -234,13 +236,13 @@ impl Agents {
             .ok_or_else(|| agent_not_found(name))?;
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let version = version
-            .or(summary.latest())
+            .or(summary.latest_version())
             .ok_or_else(|| version_not_found(name, "latest"))?;
         let stored = self.stored_card(namespace, name, version)?;
         let stored_type = string_field(&stored, "registrationType")
             .unwrap_or("SERVICE")
             .to_owned();
-        // Nacos servers store a card in only one format.
+        // Normalize the agent card, because Nacos servers store only one of the two A2A card formats.
         let mut card = agent::normalize_card(stored).map_err(|error| Error::Internal(error.to_string()))?;
         let asked = registration_type.map(str::trim).filter(|kind| !kind.is_empty());
         if asked.unwrap_or(&stored_type).eq_ignore_ascii_case("SERVICE") {
@@ -249,7 +251,7 @@ impl Agents {
                 healthy_only: true,
                 ..Filter::default()
             };
-            let hosts = self.store.registry.view(&service, &filter)?.hosts.into_iter();
+            let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
             let endpoints = hosts.map(|(endpoint, seen)| agent::Endpoint {
                 address: endpoint.ip.to_string(),
                 port: endpoint.port,
@@ -263,7 +265,7 @@ impl Agents {
             agent::apply_registered_endpoints(&mut card, &endpoints.collect::<Vec<_>>());
         }
         card.insert("registrationType".to_owned(), stored_type.into());
-        if summary.latest() == Some(version) {
+        if summary.latest_version() == Some(version) {
             card.insert("latestVersion".to_owned(), true.into());
         }
         Ok(card)
@@ -285,12 +287,12 @@ impl Agents {
         self.store
             .configs
             .state
-            .for_each(&query, &VisibilityFilter::everything(), |entry| {
-                let summary = Summary::read(&entry.content);
+            .for_each(&query, &VisibilityFilter::allow_all(), |entry| {
+                let summary = AgentSummary::parse(&entry.content);
                 let summary = summary.filter(|summary| pattern.matches(summary.name()));
                 found
                     .extend(summary.filter(|summary| {
-                        visible.is_visible(&Resource::ai(namespace, Some(summary.name())))
+                        visible.is_visible(&Resource::for_ai_resource(namespace, Some(summary.name())))
                     }));
             });
         found.sort_by(|one, other| one.name().cmp(other.name()));
@@ -314,7 +316,7 @@ impl Agents {
     /// Deletes one version of an agent, or the entire agent. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// As for any release.
+    /// The release fails.
     pub async fn delete(
         &self,
         namespace: &NamespaceId,
@@ -328,7 +330,7 @@ impl Agents {
             if let Some((entry, mut summary)) = self.agent_summary(namespace, name) {
                 let all = || summary.versions().map(str::to_owned).collect();
                 for version in version.map_or_else(all, |version| vec![version.to_owned()]) {
-                    summary.remove(&version);
+                    summary.remove_version(&version);
                     if !self.is_card_of_another_agent(namespace, name, &version) {
                         let key = ConfigKey::new(
                             namespace,
@@ -336,7 +338,7 @@ impl Agents {
                             &agent::card_data_id(name, &version),
                         );
                         self.store
-                            .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
+                            .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
                     }
                 }
                 let expected = StepPrecondition::Content(entry.md5);
@@ -346,7 +348,7 @@ impl Agents {
                 } else {
                     self.store.add_publish_step(
                         &mut release,
-                        summary_document(namespace, name, &summary, expected),
+                        agent_summary_config(namespace, name, &summary, expected),
                         caller,
                     )?;
                 }
@@ -356,7 +358,8 @@ impl Agents {
         .await
     }
 
-    /// The service whose instances are the addresses of a version. The agent need not exist.
+    /// Returns the service in which the endpoints of an agent version are registered. The agent need not
+    /// exist.
     ///
     /// # Errors
     /// A name is invalid, or colons in the version produce the service name of another agent and the caller has no
@@ -386,19 +389,19 @@ impl Agents {
     }
 }
 
-fn summary_document<'a>(
+fn agent_summary_config<'a>(
     namespace: &NamespaceId,
     name: &'a str,
-    summary: &Summary,
+    summary: &AgentSummary,
     expected: StepPrecondition,
-) -> Document<'a> {
-    Document {
+) -> AiConfigDocument<'a> {
+    AiConfigDocument {
         key: ConfigKey::new(
             namespace,
             agent::AGENT_SUMMARY_GROUP,
             &agent::encode_agent_name(name),
         ),
-        content: summary.write(),
+        content: summary.to_config_content(),
         name,
         tags: agent::AGENT_TAG.to_owned(),
         expected,

@@ -14,14 +14,14 @@ use engine::clock;
 pub(super) const CLIENT_ID_METADATA_KEY: &str = "__nacos.ai.client__";
 pub(super) const SERVER_NAME_METADATA_KEY: &str = "__nacos.ai.mcp.name__";
 
-/// Interval at which the instances are rescanned.
+/// Interval at which the service registry is rescanned for client endpoints.
 const RESCAN_INTERVAL_MS: u64 = 2_000;
 /// Rescan interval for an unknown client, which may have just registered through another node.
 const UNKNOWN_CLIENT_RESCAN_MS: u64 = 200;
 /// The time between scans is at least this multiple of the duration of the last scan.
 const SCAN_INTERVAL_FACTOR: u32 = 50;
 
-/// An endpoint of a client.
+/// An MCP server endpoint that an HTTP client has registered.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct ClientEndpoint {
     pub(super) server: Box<str>,
@@ -29,41 +29,41 @@ pub(super) struct ClientEndpoint {
     pub(super) endpoint: Endpoint,
 }
 
-/// The endpoints of each client, as of the last scan.
+/// The endpoints of each client, as of the last scan of the service registry.
 #[derive(Debug, Default)]
 pub(super) struct ClientEndpointCache(Mutex<EndpointScan>);
 
 #[derive(Debug, Default)]
 struct EndpointScan {
     /// Time and duration of the last scan.
-    read: Option<(Instant, Duration)>,
-    places: HashMap<Box<str>, Vec<ClientEndpoint>>,
+    last_scan: Option<(Instant, Duration)>,
+    by_client: HashMap<Box<str>, Vec<ClientEndpoint>>,
 }
 
 impl ClientEndpointCache {
     pub(super) fn endpoints(&self, registry: &ServiceRegistry, client: &str) -> Vec<ClientEndpoint> {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let pause = if seen.places.contains_key(client) {
+        let pause = if seen.by_client.contains_key(client) {
             RESCAN_INTERVAL_MS
         } else {
             UNKNOWN_CLIENT_RESCAN_MS
         };
         let started = clock::now();
-        let is_due = seen.read.is_none_or(|(at, took)| {
+        let is_due = seen.last_scan.is_none_or(|(at, took)| {
             started.duration_since(at) >= Duration::from_millis(pause).max(took * SCAN_INTERVAL_FACTOR)
         });
         if is_due {
-            seen.places = scan_endpoints(registry);
-            seen.read = Some((started, clock::now().duration_since(started)));
+            seen.by_client = scan_endpoints(registry);
+            seen.last_scan = Some((started, clock::now().duration_since(started)));
         }
-        seen.places.get(client).cloned().unwrap_or_default()
+        seen.by_client.get(client).cloned().unwrap_or_default()
     }
 
     /// Adds an endpoint that was just registered on this node, because its first heartbeat may arrive before the next
     /// scan.
     pub(super) fn add(&self, client: &str, place: ClientEndpoint) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        let places = seen.places.entry(client.into()).or_default();
+        let places = seen.by_client.entry(client.into()).or_default();
         if !places.contains(&place) {
             places.push(place);
         }
@@ -71,7 +71,7 @@ impl ClientEndpointCache {
 
     pub(super) fn remove(&self, client: &str, place: &ClientEndpoint) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(places) = seen.places.get_mut(client) {
+        if let Some(places) = seen.by_client.get_mut(client) {
             places.retain(|known| known != place);
         }
     }
@@ -79,7 +79,7 @@ impl ClientEndpointCache {
     /// Evicts a client whose cached endpoints are stale.
     pub(super) fn evict(&self, client: &str) {
         let mut seen = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        seen.places.remove(client);
+        seen.by_client.remove(client);
     }
 }
 

@@ -39,7 +39,7 @@ pub struct McpEndpointRegistration {
     /// Port of the endpoint.
     pub port: u16,
     /// The ID that the client has chosen for itself.
-    pub program: String,
+    pub client_id: String,
 }
 
 /// Validates a client-chosen ID.
@@ -47,11 +47,11 @@ pub struct McpEndpointRegistration {
 /// # Errors
 /// The ID is missing or invalid.
 pub fn validate_client_id(id: Option<&str>) -> Result<&str> {
-    let is_right = |id: &&str| {
+    let is_correct = |id: &&str| {
         let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || matches!(byte, b'.' | b'_' | b':' | b'-');
         !id.is_empty() && id.len() <= CLIENT_ID_LENGTH_MAX && id.bytes().all(is_plain)
     };
-    id.filter(is_right).ok_or_else(|| {
+    id.filter(is_correct).ok_or_else(|| {
         Error::Invalid(format!(
             "the X-Nacos-Client-Id header must be 1 to {CLIENT_ID_LENGTH_MAX} characters long and contain only letters, digits and \
              . _ : -"
@@ -63,15 +63,15 @@ impl McpServers {
     /// Registers an MCP server endpoint for a client that sends heartbeats.
     ///
     /// # Errors
-    /// There is no such server, the address is invalid, or the client may not write the service; otherwise as
-    /// [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
+    /// There is no such server, the address is invalid, or the client may not write the service; for other
+    /// errors, see [`ServiceRegistry::register`](crate::service::naming::ServiceRegistry::register).
     pub async fn register_endpoint(
         &self,
         registration: &McpEndpointRegistration,
         version: Option<&str>,
         caller: &Caller,
     ) -> Result<()> {
-        let (server, client) = (&*registration.server, &*registration.program);
+        let (server, client) = (&*registration.server, &*registration.client_id);
         let service = self.registration_service(&registration.namespace, server, version, caller)?;
         let times = [
             (preserved::HEARTBEAT_TIMEOUT, UNHEALTHY_TIMEOUT_MS.to_string()),
@@ -91,7 +91,7 @@ impl McpServers {
                 .collect(),
             ..NewInstance::default()
         };
-        let (endpoint, instance) = new.check(self.store.registry.metadata_length_max())?;
+        let (endpoint, instance) = new.validate(self.store.registry.metadata_length_max())?;
         let place = ClientEndpoint {
             server: server.into(),
             service: service.clone(),
@@ -101,26 +101,26 @@ impl McpServers {
             .registry
             .register(service, endpoint, instance, true)
             .await?;
-        self.programs.add(client, place);
+        self.client_endpoints.add(client, place);
         Ok(())
     }
 
     /// Deregisters an endpoint of a client, regardless of the version that it serves. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// The client may not write the service; otherwise as
+    /// The client may not write the service; for other errors, see
     /// [`ServiceRegistry::deregister`](crate::service::naming::ServiceRegistry::deregister).
     pub async fn deregister_endpoint(
         &self,
         registration: &McpEndpointRegistration,
         caller: &Caller,
     ) -> Result<()> {
-        let server = Resource::ai(&registration.namespace, Some(&registration.server));
+        let server = Resource::for_ai_resource(&registration.namespace, Some(&registration.server));
         self.store
             .releases
             .check_permission(caller, server, Action::Write)?;
-        let client = &registration.program;
-        for place in self.programs.endpoints(&self.store.registry, client) {
+        let client = &registration.client_id;
+        for place in self.client_endpoints.endpoints(&self.store.registry, client) {
             let is_it = *place.server == *registration.server
                 && place.service.namespace_id() == registration.namespace
                 && address::same_host(&place.endpoint.ip, &registration.address)
@@ -136,7 +136,7 @@ impl McpServers {
                     .registry
                     .deregister(place.service.clone(), leaving, caller)
                     .await?;
-                self.programs.remove(client, &place);
+                self.client_endpoints.remove(client, &place);
             }
         }
         Ok(())
@@ -148,7 +148,7 @@ impl McpServers {
     /// # Errors
     /// The client has no endpoints, or one has expired. The client then registers all of them again.
     pub async fn heartbeat(&self, client: &str, caller: &Caller) -> Result<()> {
-        let mut places = self.programs.endpoints(&self.store.registry, client);
+        let mut places = self.client_endpoints.endpoints(&self.store.registry, client);
         places.retain(|place| {
             self.store
                 .check_service_permission(caller, &place.service, Action::Write)
@@ -165,7 +165,7 @@ impl McpServers {
         }
         // A caller without permissions must not be able to evict another client's cached endpoints.
         if has_places {
-            self.programs.evict(client);
+            self.client_endpoints.evict(client);
         }
         Err(ai_rejection_error(
             AiRejection::NoClient,

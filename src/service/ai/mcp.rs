@@ -8,21 +8,22 @@ use serde_json::value::RawValue;
 
 use super::client_endpoints::ClientEndpointCache;
 use super::index::{IndexedMcpServer, McpIndex};
-use super::store::{Store, ai_rejection_error, referenced_service_key};
+use super::store::{AiStore, ai_rejection_error, referenced_service_key};
 use crate::service::base::caller::Caller;
 use domain::access::{Action, Resource, VisibilityFilter};
-use domain::ai::mcp::{self, ServiceRef, Summary};
+use domain::ai::mcp::{self, McpServerSummary, ServiceRef};
 use domain::ai::{Object, string_field};
 use domain::config::Pattern;
 use domain::model::{ConfigKey, NamespaceId, Page, PageRequest, ServiceKey};
 use domain::naming::Filter;
 use engine::error::{AiRejection, Error, Result};
 
-/// A server version before it is rendered. Its tools and resources may be megabytes in size.
+/// An MCP server version that is ready to be rendered as JSON. Its tools and resources may be megabytes in
+/// size.
 #[derive(Debug)]
 pub struct ServerJson {
     server: Object,
-    /// The configs that become fields, each with the name of its field.
+    /// Configs to embed in the JSON, each with its field name.
     parts: Vec<(&'static str, Arc<domain::config::Entry>)>,
 }
 
@@ -35,8 +36,8 @@ impl ServerJson {
         ServerJson { server, parts }
     }
 
-    /// Returns the total size of the embedded configs, if it is large. The server must then be rendered as an expensive
-    /// read, where blocking is allowed.
+    /// Returns the total size of the embedded configs, if it is large. Rendering then needs an expensive-read
+    /// permit and a blocking thread.
     pub fn size_if_large(&self) -> Option<usize> {
         let bytes = self.parts.iter().map(|(_, part)| part.content.len()).sum();
         (bytes > Self::LARGE_THRESHOLD_BYTES).then_some(bytes)
@@ -62,14 +63,14 @@ impl ServerJson {
 /// The MCP servers of the AI registry.
 #[derive(Debug)]
 pub struct McpServers {
-    pub(super) store: Store,
-    /// The servers by name.
+    pub(super) store: AiStore,
+    /// Index of MCP servers by name.
     pub(super) index: Arc<McpIndex>,
     /// Clients that register endpoints over HTTP.
-    pub(super) programs: ClientEndpointCache,
+    pub(super) client_endpoints: ClientEndpointCache,
 }
 
-/// The kind of client that reads a server.
+/// The kind of client that reads an MCP server.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum McpClientKind {
     /// Operators, who also see drafts and offline versions.
@@ -99,12 +100,17 @@ impl McpServers {
             return self.require_server(namespace, name);
         }
         let known = self.index.find(namespace, name);
-        let known = known.filter(|known| self.is_in_registry(namespace, &known.summary.0, caller));
+        let known = known.filter(|known| self.is_listed_in_mcp_registry(namespace, &known.summary.0, caller));
         known.ok_or_else(|| server_not_found(namespace, name))
     }
 
     /// Whether the server with this summary is visible to [`McpClientKind::Registry`].
-    pub fn is_in_registry(&self, namespace: &NamespaceId, summary: &Object, caller: &Caller) -> bool {
+    pub fn is_listed_in_mcp_registry(
+        &self,
+        namespace: &NamespaceId,
+        summary: &Object,
+        caller: &Caller,
+    ) -> bool {
         let (name, is_public) = (
             string_field(summary, "name"),
             string_field(summary, "scope") == Some("PUBLIC"),
@@ -115,7 +121,7 @@ impl McpServers {
                 .is_visible(caller, namespace, name.unwrap_or_default(), is_public)
     }
 
-    /// The fields shared by all versions of a server.
+    /// The fields shared by all versions of an MCP server.
     ///
     /// # Errors
     /// The caller may not read the server, or it does not exist.
@@ -125,21 +131,21 @@ impl McpServers {
         name: &str,
         audience: McpClientKind,
         caller: &Caller,
-    ) -> Result<Summary> {
+    ) -> Result<McpServerSummary> {
         Ok(self.visible_server(namespace, name, audience, caller)?.summary)
     }
 
-    /// The name of the server with this ID.
+    /// The name of the MCP server with this ID.
     pub fn server_name_by_id(&self, namespace: &NamespaceId, id: &str) -> Option<String> {
         Some(self.index.find_by_id(namespace, id)?.summary.name().to_owned())
     }
 
-    /// The JSON of a server with its tools and addresses. The version defaults to the latest or, for operators, falls
-    /// back to the draft. Addresses in a service that the caller may not read are omitted.
+    /// The JSON of an MCP server with its tools and addresses. The version defaults to the latest or, for
+    /// operators, falls back to the draft. Addresses in a service that the caller may not read are omitted.
     ///
     /// # Errors
-    /// As [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this node has not
-    /// loaded all instances yet.
+    /// Same as [`McpServers::summary`]; one of the configs was edited and can no longer be parsed; or this
+    /// node has not loaded all instances yet.
     pub fn server_json(
         &self,
         namespace: &NamespaceId,
@@ -152,7 +158,7 @@ impl McpServers {
         let (id, summary) = (known.id(), &known.summary);
         let version = version.map(str::trim).filter(|version| !version.is_empty());
         let draft = summary.draft().filter(|_| audience == McpClientKind::Operators);
-        let version = version.or(summary.latest()).or(draft).unwrap_or("latest");
+        let version = version.or(summary.latest_version()).or(draft).unwrap_or("latest");
         if audience != McpClientKind::Operators
             && summary.hidden_versions().any(|(hidden, _)| hidden == version)
         {
@@ -172,9 +178,9 @@ impl McpServers {
             ),
         ];
         summary.add_response_fields(&mut server, id, namespace, version);
-        if !mcp::is_local(&server) {
+        if !mcp::is_local_process_server(&server) {
             let failed = RefCell::new(None);
-            let (back, front) = mcp::addresses(&server, |service| {
+            let (back, front) = mcp::resolve_endpoints(&server, |service| {
                 let found = self.healthy_addresses(service, namespace, name, caller);
                 found
                     .map_err(|error| failed.replace(Some(error)))
@@ -191,7 +197,7 @@ impl McpServers {
                 continue;
             };
             let key = ConfigKey::new(namespace, group, &data_id);
-            // An edited config can name the tools of another server.
+            // A manually edited config may reference the tools of another MCP server.
             let is_own = data_id.strip_prefix(id).is_some_and(|rest| rest.starts_with('-'));
             if !is_own
                 && self
@@ -209,8 +215,8 @@ impl McpServers {
         Ok(json)
     }
 
-    /// Returns the stored specification of a version. If it was copied verbatim from another namespace, its references
-    /// are rewritten to this namespace.
+    /// Returns the stored specification of an MCP server version. If it was copied verbatim from another
+    /// namespace, its references are rewritten to this namespace.
     pub(super) fn stored_specification(
         &self,
         namespace: &NamespaceId,
@@ -231,8 +237,8 @@ impl McpServers {
             .ok_or_else(|| version_not_found(name, version))?;
         let mut server: Object =
             serde_json::from_slice(&stored.content).map_err(|_| unreadable_config_error(&key))?;
-        // A server stored before 0.4 has its direct address only in the service of the original namespace, so rewriting
-        // the references of a copied server would lose the address.
+        // An MCP server stored before rnacos 0.4 has its fixed endpoint address only in the service of the
+        // original namespace, so rewriting the references of a copied server would lose the address.
         let service =
             mcp::backend_service_ref(&server).and_then(|service| referenced_service_key(&service).ok());
         let elsewhere = service.filter(|service| service.namespace_id() != *namespace);
@@ -244,7 +250,7 @@ impl McpServers {
         Ok(server)
     }
 
-    /// Whether the registry created this service for a direct address.
+    /// Whether the AI registry created this service to hold the fixed endpoint address of an MCP server.
     pub(super) fn is_auto_created(&self, service: &ServiceKey) -> bool {
         self.service_metadata_value(service, mcp::GENERATED_SERVICE_METADATA_KEY)
             .is_some_and(|mark| mark == "true")
@@ -255,7 +261,7 @@ impl McpServers {
             self.store
                 .registry
                 .describe(service)?
-                .set
+                .settings
                 .metadata
                 .get(name)?
                 .to_owned(),
@@ -270,7 +276,8 @@ impl McpServers {
         name: &str,
         caller: &Caller,
     ) -> Result<Vec<mcp::Address>> {
-        // An invalid service name refers to nothing. Edited configs and those written by rnacos 0.3 can contain one.
+        // An invalid service name refers to nothing. Such names occur in manually edited configs and in
+        // configs written by rnacos 0.3.
         let Ok(service) = referenced_service_key(service) else {
             return Ok(Vec::new());
         };
@@ -288,13 +295,13 @@ impl McpServers {
             healthy_only: true,
             ..Filter::default()
         };
-        let hosts = self.store.registry.view(&service, &filter)?.hosts.into_iter();
+        let hosts = self.store.registry.consumer_view(&service, &filter)?.hosts.into_iter();
         Ok(hosts
             .map(|(endpoint, _)| (endpoint.ip.to_string(), endpoint.port))
             .collect())
     }
 
-    /// A page of the servers in a namespace that the client may see, sorted by name.
+    /// A page of the MCP servers in a namespace that the client may see, sorted by name.
     pub fn list(
         &self,
         namespace: &NamespaceId,
@@ -303,7 +310,7 @@ impl McpServers {
         page: PageRequest,
     ) -> Page<Object> {
         let mut names = self.index.find_matching(namespace, pattern);
-        names.retain(|(name, _)| visible.is_visible(&Resource::ai(namespace, Some(name))));
+        names.retain(|(name, _)| visible.is_visible(&Resource::for_ai_resource(namespace, Some(name))));
         let total = names.len();
         let items = names.into_iter().skip(page.offset()).take(page.size);
         let items = items.filter_map(|(_, data_id)| {
@@ -317,7 +324,7 @@ impl McpServers {
         )
     }
 
-    /// The service in which providers of this version register.
+    /// The service in which providers of this MCP server version register.
     ///
     /// # Errors
     /// The caller may not write the server or the service, the version does not exist, or the server is started locally
@@ -331,19 +338,19 @@ impl McpServers {
     ) -> Result<ServiceKey> {
         self.store
             .releases
-            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Write)?;
+            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Write)?;
         let known = self.require_server(namespace, name)?;
-        let service = self.version_service(
+        let service = self.service_for_version(
             namespace,
             &known,
-            version.or(known.summary.latest()).unwrap_or_default(),
+            version.or(known.summary.latest_version()).unwrap_or_default(),
         )?;
         self.store
             .check_service_permission(caller, &service, Action::Write)?;
         Ok(service)
     }
 
-    /// The services in which providers of any version register.
+    /// The services in which providers of any version of an MCP server register.
     ///
     /// # Errors
     /// There is no such server.
@@ -351,11 +358,11 @@ impl McpServers {
         let known = self.require_server(namespace, name)?;
         let versions = known.summary.version_states();
         Ok(versions
-            .filter_map(|(version, _)| self.version_service(namespace, &known, version).ok())
+            .filter_map(|(version, _)| self.service_for_version(namespace, &known, version).ok())
             .collect())
     }
 
-    fn version_service(
+    fn service_for_version(
         &self,
         namespace: &NamespaceId,
         known: &IndexedMcpServer,

@@ -5,11 +5,13 @@ use serde_json::value::RawValue;
 
 use super::index::IndexedMcpServer;
 use super::mcp::{McpServers, server_not_found, version_not_found};
-use super::store::{Document, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict};
+use super::store::{
+    AiConfigDocument, ai_rejection_error, check_version, referenced_service_key, retry_on_conflict,
+};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Release, ReleaseResult};
 use domain::access::{Action, Resource};
-use domain::ai::mcp::{self, Summary, VersionTransition};
+use domain::ai::mcp::{self, McpServerSummary, VersionTransition};
 use domain::ai::resource::State;
 use domain::ai::{Object, string_field, version};
 use domain::config::batch::StepPrecondition;
@@ -17,10 +19,10 @@ use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
 use engine::error::{AiRejection, Error, Result};
 
-/// Maximum length of the name of a server, in characters.
+/// Maximum length of the name of an MCP server, in characters.
 const SERVER_NAME_LENGTH_MAX: usize = 255;
 
-/// A server version as submitted by a client.
+/// An MCP server version as submitted by a client.
 #[derive(Clone, Debug)]
 pub struct McpRelease {
     /// Namespace of the server.
@@ -38,7 +40,7 @@ pub struct McpRelease {
 /// The kind of change that an MCP server release may make.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum McpReleaseMode {
-    /// Adds a version or a server. This is what SDKs do.
+    /// Adds a version, and creates the MCP server if it is missing. Used by SDKs.
     Version,
     /// Creates a server with a new name.
     Server,
@@ -50,16 +52,16 @@ pub enum McpReleaseMode {
     /// Adds or updates a draft, which clients do not see yet. The version number defaults to the next one.
     Draft {
         /// Whether the version must be the existing draft.
-        is_there: bool,
+        must_exist: bool,
     },
 }
 
 impl McpServers {
-    /// Releases a version of a server. Returns its specification as it is stored.
+    /// Releases a version of an MCP server. Returns its specification as it is stored.
     ///
     /// # Errors
-    /// The specification is invalid or conflicts with the stored one, or the caller has no permission for a referenced
-    /// service; otherwise as for any release.
+    /// The specification is invalid or conflicts with the stored one, the caller has no permission for a
+    /// referenced service, or the release fails.
     pub async fn release(
         &self,
         new: &McpRelease,
@@ -79,7 +81,7 @@ impl McpServers {
             Ok((server, self.store.releases.execute(caller, release).await?))
         })
         .await?;
-        if caller.routing.is_immediate() {
+        if caller.release_options.is_immediate() {
             self.register_direct_endpoint(&new.namespace, &server, caller)
                 .await;
         }
@@ -102,7 +104,7 @@ impl McpServers {
         };
         let expected = known
             .as_ref()
-            .map_or(StepPrecondition::Nothing, IndexedMcpServer::write_precondition);
+            .map_or(StepPrecondition::Absent, IndexedMcpServer::write_precondition);
         let (known, mut given) = (known.map(|known| known.summary), new.server.clone());
         if matches!(how, McpReleaseMode::Draft { .. }) && mcp::specification_version(&given).is_none() {
             given.insert(
@@ -134,7 +136,7 @@ impl McpServers {
             McpReleaseMode::Server => summary.release_version(&id, &server, true, now_ms),
             McpReleaseMode::Change { as_latest } => {
                 summary.release_version(&id, &server, as_latest, now_ms);
-                // Only an operator can re-enable a server.
+                // Only an operator can re-enable a disabled MCP server.
                 if as_latest && given.get(mcp::ENABLED_FIELD) == Some(&Value::Bool(true)) {
                     summary.0.insert(mcp::ENABLED_FIELD.to_owned(), true.into());
                 }
@@ -143,12 +145,12 @@ impl McpServers {
         let mut release = self.plan_version(new, &server, caller)?;
         let key = ConfigKey::new(namespace, mcp::MCP_SUMMARY_GROUP, &mcp::summary_data_id(&id));
         self.store
-            .add_publish_step(&mut release, summary_document(key, &summary, expected), caller)?;
+            .add_publish_step(&mut release, server_summary_config(key, &summary, expected), caller)?;
         Ok((server, release))
     }
 
-    /// Finds the existing server that a release changes: by name, or by ID for a rename. A rename also requires the
-    /// write permission for the old name.
+    /// Finds the existing MCP server that a release changes: by name, or by ID for a rename. A rename also
+    /// requires the write permission for the old name.
     fn find_release_target(
         &self,
         namespace: &NamespaceId,
@@ -159,15 +161,16 @@ impl McpServers {
     ) -> Result<Option<IndexedMcpServer>> {
         let mut known = self.index.find(namespace, name);
         if let (McpReleaseMode::Change { .. }, None, Some(id)) = (how, &known, given_id) {
-            // The server is being renamed. Approvers of a proposal would need only the permission for the new name.
+            // This is a rename. It cannot be proposed, because approvers would be checked only against the
+            // new name.
             known = self.index.find_by_id(namespace, id);
-            if known.is_some() && caller.routing.proposal.is_some() {
+            if known.is_some() && caller.release_options.proposal.is_some() {
                 return Err(Error::Invalid(
                     "a proposal cannot rename an MCP server: propose creating a new one and deleting the old one"
                         .to_owned(),
                 ));
             }
-            let before = Resource::ai(
+            let before = Resource::for_ai_resource(
                 namespace,
                 Some(known.as_ref().map_or(name, |it| it.summary.name())),
             );
@@ -178,7 +181,7 @@ impl McpServers {
         Ok(known)
     }
 
-    /// Starts a release with the configs of a version whose specification is complete.
+    /// Builds a release that publishes the configs of a fully specified MCP server version.
     fn plan_version(&self, new: &McpRelease, server: &Object, caller: &Caller) -> Result<Release> {
         let namespace = &new.namespace;
         let [id, name, version] =
@@ -188,19 +191,16 @@ impl McpServers {
             [&new.tools, &new.resources].map(|part| part.as_ref().map(|it| it.get().to_owned()));
         let contents = [tools, resources, Some(Value::Object(server.clone()).to_string())];
         for ((group, data_id), content) in mcp::version_config_keys(id, version).into_iter().zip(contents) {
-            let (key, expected) = (
-                ConfigKey::new(namespace, group, &data_id),
-                StepPrecondition::Anything,
-            );
+            let (key, expected) = (ConfigKey::new(namespace, group, &data_id), StepPrecondition::Any);
             let Some(content) = content else {
-                // A version that is released again may have had this config before.
+                // Remove the config in case an earlier release of the same version created it.
                 self.store.add_removal_step(&mut release, key, expected, caller);
                 continue;
             };
             let tags = mcp::MCP_CONFIG_TAG.to_owned();
             self.store.add_publish_step(
                 &mut release,
-                Document {
+                AiConfigDocument {
                     key,
                     content,
                     name,
@@ -221,11 +221,11 @@ impl McpServers {
     ) -> Result<()> {
         let allow = |service: &_, action| self.store.check_service_permission(caller, service, action);
         for reference in mcp::service_references(server) {
-            let service = referenced_service_key(&reference).map_err(|why| {
+            let service = referenced_service_key(&reference).map_err(|reason| {
                 let (group, name) = (&reference.group, &reference.service);
                 Error::Invalid(format!(
                     "the MCP server references {group}@@{name} for its endpoints, which is not a valid service name: \
-                     {why}"
+                     {reason}"
                 ))
             })?;
             // A client that only registers itself may not have read permission.
@@ -235,14 +235,14 @@ impl McpServers {
         self.direct_endpoint(namespace, server).map(drop)
     }
 
-    /// Returns the ID for a new server.
+    /// Returns the ID for a new MCP server.
     fn new_id(&self, namespace: &NamespaceId, name: &str, given: Option<&str>) -> Result<String> {
         let is_used = |id: &str| self.index.find_by_id(namespace, id).is_some();
-        let made = mcp::derive_server_id(namespace.as_str(), name);
+        let created = mcp::derive_server_id(namespace.as_str(), name);
         match given {
             // A renamed server that previously had this name keeps its ID.
-            None if is_used(&made) => Ok(mcp::format_uuid(rand::random())),
-            None => Ok(made),
+            None if is_used(&created) => Ok(mcp::format_uuid(rand::random())),
+            None => Ok(created),
             Some(id) if !mcp::is_uuid(id) => {
                 Err(Error::Invalid("serverSpecification.id is not a UUID".to_owned()))
             }
@@ -253,16 +253,16 @@ impl McpServers {
         }
     }
 
-    /// Deletes the server versions that `chosen` selects from the summary. Deleting the last version deletes the
-    /// server.
+    /// Deletes the MCP server versions that `chosen` selects from the summary. Deleting the last version
+    /// deletes the server.
     ///
     /// # Errors
-    /// There is no such server or version; otherwise as for any release.
+    /// There is no such server or version, or the release fails.
     pub async fn delete(
         &self,
         namespace: &NamespaceId,
         name: &str,
-        chosen: impl Fn(&Summary) -> Result<Vec<String>> + Sync,
+        chosen: impl Fn(&McpServerSummary) -> Result<Vec<String>> + Sync,
         caller: &Caller,
     ) -> Result<ReleaseResult> {
         self.store.check_write_permission(caller, namespace, name)?;
@@ -273,14 +273,14 @@ impl McpServers {
             let versions = chosen(&summary)?;
             for version in &versions {
                 summary
-                    .state(version)
+                    .version_state(version)
                     .ok_or_else(|| version_not_found(name, version))?;
                 summary.remove_version(version);
-                summary.remove_hidden(version);
+                summary.remove_hidden_version(version);
                 for (group, data_id) in mcp::version_config_keys(known.id(), version).into_iter().rev() {
                     let key = ConfigKey::new(namespace, group, &data_id);
                     self.store
-                        .add_removal_step(&mut release, key, StepPrecondition::Anything, caller);
+                        .add_removal_step(&mut release, key, StepPrecondition::Any, caller);
                 }
             }
             let (key, expected) = (known.entry.key.clone(), known.write_precondition());
@@ -289,29 +289,29 @@ impl McpServers {
             } else {
                 self.store.add_publish_step(
                     &mut release,
-                    summary_document(key, &summary, expected),
+                    server_summary_config(key, &summary, expected),
                     caller,
                 )?;
             }
             Ok((versions, self.store.commit_deletion(release, caller).await?))
         })
         .await?;
-        if caller.routing.is_immediate() {
+        if caller.release_options.is_immediate() {
             self.delete_version_services(namespace, name, &versions, caller)
                 .await;
         }
         Ok(released)
     }
 
-    /// Changes the fields shared by all versions of a server. `change` also receives the server ID.
+    /// Changes the fields shared by all versions of an MCP server. `change` also receives the server ID.
     ///
     /// # Errors
-    /// The server does not exist, or `change` fails; otherwise as for any release.
+    /// The server does not exist, `change` fails, or the release fails.
     pub async fn update_summary<T>(
         &self,
         namespace: &NamespaceId,
         name: &str,
-        change: impl Fn(&mut Summary, &str) -> Result<T> + Sync,
+        change: impl Fn(&mut McpServerSummary, &str) -> Result<T> + Sync,
         caller: &Caller,
     ) -> Result<(T, ReleaseResult)> {
         self.store.check_write_permission(caller, namespace, name)?;
@@ -322,7 +322,7 @@ impl McpServers {
             let value = change(&mut summary, known.id())?;
             if summary != known.summary {
                 let document =
-                    summary_document(known.entry.key.clone(), &summary, known.write_precondition());
+                    server_summary_config(known.entry.key.clone(), &summary, known.write_precondition());
                 self.store.add_publish_step(&mut release, document, caller)?;
             }
             Ok((value, self.store.releases.execute(caller, release).await?))
@@ -330,10 +330,12 @@ impl McpServers {
         .await
     }
 
-    /// Changes the state of a version, by default the draft. Returns the version and the new summary.
+    /// Changes the state of an MCP server version, by default the draft. Returns the version and the new
+    /// summary.
     ///
     /// # Errors
-    /// There is no such version, or its state does not allow this; otherwise as [`McpServers::update_summary`].
+    /// There is no such version, or its state does not allow this; for other errors, see
+    /// [`McpServers::update_summary`].
     pub async fn change_version_state(
         &self,
         namespace: &NamespaceId,
@@ -341,14 +343,14 @@ impl McpServers {
         version: Option<&str>,
         turn: VersionTransition,
         caller: &Caller,
-    ) -> Result<((String, Summary), ReleaseResult)> {
-        let change = |summary: &mut Summary, id: &str| {
+    ) -> Result<((String, McpServerSummary), ReleaseResult)> {
+        let change = |summary: &mut McpServerSummary, id: &str| {
             let version = version.or(summary.draft()).map(str::to_owned);
             let version = version.ok_or_else(|| version_not_found(name, "in draft state"))?;
             let from = summary
-                .state(&version)
+                .version_state(&version)
                 .ok_or_else(|| version_not_found(name, &version))?;
-            let to = turn.state(from).ok_or_else(|| {
+            let to = turn.target_state(from).ok_or_else(|| {
                 let from = from.as_str();
                 Error::Invalid(format!(
                     "version {version} of MCP server {name} is {from}; the operation is not allowed in this state"
@@ -358,7 +360,7 @@ impl McpServers {
             if (from != to || wants_latest) && to == State::Online {
                 let is_newer = wants_latest
                     || summary
-                        .latest()
+                        .latest_version()
                         .is_none_or(|latest| version::compare(&version, latest).is_gt());
                 summary.release_version(
                     id,
@@ -368,7 +370,7 @@ impl McpServers {
                 );
             } else if from != to {
                 summary.hide_version(&version, to, clock::wall_ms());
-                if let Some(latest) = summary.latest().map(str::to_owned) {
+                if let Some(latest) = summary.latest_version().map(str::to_owned) {
                     summary.copy_shared_fields(&self.stored_specification(namespace, name, id, &latest)?);
                 }
             }
@@ -378,8 +380,12 @@ impl McpServers {
     }
 }
 
-fn summary_document(key: ConfigKey, summary: &Summary, expected: StepPrecondition) -> Document<'_> {
-    Document {
+fn server_summary_config(
+    key: ConfigKey,
+    summary: &McpServerSummary,
+    expected: StepPrecondition,
+) -> AiConfigDocument<'_> {
+    AiConfigDocument {
         key,
         content: summary.to_config_content(),
         name: summary.name(),
@@ -388,9 +394,9 @@ fn summary_document(key: ConfigKey, summary: &Summary, expected: StepPreconditio
     }
 }
 
-/// Checks that the release is allowed for the existing server. There is at most one draft at a time.
+/// Checks that the release is allowed for the existing MCP server. There is at most one draft at a time.
 fn check_release_mode(
-    known: Option<&Summary>,
+    known: Option<&McpServerSummary>,
     how: McpReleaseMode,
     namespace: &NamespaceId,
     name: &str,
@@ -399,7 +405,7 @@ fn check_release_mode(
     let Some(summary) = known else {
         let needs_one = matches!(
             how,
-            McpReleaseMode::Change { .. } | McpReleaseMode::Draft { is_there: true }
+            McpReleaseMode::Change { .. } | McpReleaseMode::Draft { must_exist: true }
         );
         return if needs_one {
             Err(server_not_found(namespace, name))
@@ -408,15 +414,15 @@ fn check_release_mode(
         };
     };
     match (how, summary.draft()) {
-        (McpReleaseMode::Draft { is_there: true }, draft) if draft == Some(version) => Ok(()),
-        (McpReleaseMode::Draft { is_there: true }, _) => {
+        (McpReleaseMode::Draft { must_exist: true }, draft) if draft == Some(version) => Ok(()),
+        (McpReleaseMode::Draft { must_exist: true }, _) => {
             Err(version_not_found(name, &format!("{version} in draft state")))
         }
         (McpReleaseMode::Draft { .. }, Some(draft)) => Err(ai_rejection_error(
             AiRejection::Exists,
             format!("version {draft} of MCP server {name} is still a draft: submit or delete it first"),
         )),
-        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.state(version).is_some() => {
+        (McpReleaseMode::Draft { .. } | McpReleaseMode::Version, _) if summary.version_state(version).is_some() => {
             Err(ai_rejection_error(
                 AiRejection::ServerVersionExists,
                 format!("MCP server {name} already has version {version}"),

@@ -1,4 +1,4 @@
-//! The services that the registry creates for MCP server versions with a direct address.
+//! The services that the AI registry creates for MCP server versions with a direct (fixed) endpoint address.
 //!
 //! These services are derived from the configs, and change only after a commit. The committing request updates them
 //! immediately. The leader reconciles them after all other commits, such as that of a proposal, and after a request
@@ -18,17 +18,18 @@ use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{ClusterMetadata, Filter, Instance, Kind, ServiceMetadata};
 use engine::error::{Error, NamingRejection, Result};
 
-/// Interval at which the leader looks for changed versions.
+/// Interval at which the leader looks for changed MCP server versions.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
-/// Service metadata key for the address that was last assigned. While the version still has that address, operators may
-/// change the instances.
+/// Service metadata key for the MCP endpoint address that was last registered. Operator changes to the
+/// instances are kept as long as the MCP server version has that address.
 const ASSIGNED_ADDRESS_KEY: &str = "__rnacos.ai.mcp.address__";
 
-/// A service with the instance that it must have.
+/// The direct endpoint of an MCP server version: a service and the instance to register in it.
 pub(super) struct DirectEndpoint(ServiceKey, Endpoint, Instance);
 
 impl McpServers {
-    /// Reconciles the services with the configs while this node is the leader. Runs until its task is cancelled.
+    /// Reconciles the auto-created services with the MCP server configs while this node is the leader. Runs
+    /// until its task is cancelled.
     pub async fn reconcile_services(self: Arc<Self>) {
         let failures = FailureLog::new("updating the services of MCP servers");
         let mut seen = None;
@@ -60,11 +61,11 @@ impl McpServers {
             for direct in missing {
                 done = done.and(self.create_direct_service(direct, &caller).await);
             }
-            seen = failures.check(done).map(|()| changes);
+            seen = failures.record_result(done).map(|()| changes);
         }
     }
 
-    /// Registers the direct address of a version that was just committed.
+    /// Registers the direct endpoint of an MCP server version that was just committed.
     pub(super) async fn register_direct_endpoint(
         &self,
         namespace: &NamespaceId,
@@ -78,7 +79,7 @@ impl McpServers {
         }
     }
 
-    /// Deletes the services of versions that were just deleted.
+    /// Deletes the auto-created services of MCP server versions that were just deleted.
     pub(super) async fn delete_version_services(
         &self,
         namespace: &NamespaceId,
@@ -95,7 +96,7 @@ impl McpServers {
         }
     }
 
-    /// The direct address of a version, if it has one.
+    /// The direct endpoint of an MCP server version, if it has one.
     ///
     /// # Errors
     /// The registry would reject the address.
@@ -110,7 +111,7 @@ impl McpServers {
         let (name, version) = (string_field(server, "name"), mcp::specification_version(server));
         let service =
             auto_created_service_key(namespace, name.unwrap_or_default(), version.unwrap_or_default())?;
-        if self.store.registry.kind(&service) == Some(Kind::Ephemeral) {
+        if self.store.registry.service_kind(&service) == Some(Kind::Ephemeral) {
             return Err(Error::Invalid(format!(
                 "service {service} has ephemeral instances; to use a direct endpoint, release a new version"
             )));
@@ -120,11 +121,11 @@ impl McpServers {
             port,
             ..NewInstance::default()
         };
-        let (endpoint, instance) = instance.check(self.store.registry.metadata_length_max())?;
+        let (endpoint, instance) = instance.validate(self.store.registry.metadata_length_max())?;
         Ok(Some(DirectEndpoint(service, endpoint, instance)))
     }
 
-    /// The direct addresses that are not yet registered in their services. Reads all versions.
+    /// The direct MCP endpoints that are not yet registered in their services. Reads all versions.
     fn missing_endpoints(&self) -> Vec<DirectEndpoint> {
         let mut found = Vec::new();
         let followed = self.store.configs.state.sync_task();
@@ -132,7 +133,7 @@ impl McpServers {
             // In a read-only namespace that is synced from another site, only the sync writes instances.
             let is_copy = followed
                 .as_ref()
-                .is_some_and(|task| task.is_remote_owned(&namespace));
+                .is_some_and(|task| task.is_namespace_read_only(&namespace));
             let Some(known) = self.index.find(&namespace, &name).filter(|_| !is_copy) else {
                 continue;
             };
@@ -140,7 +141,7 @@ impl McpServers {
                 let server = self
                     .stored_specification(&namespace, &name, known.id(), version)
                     .ok();
-                // An edited config can name another server.
+                // A manually edited config may contain the name of another MCP server.
                 let server = server.filter(|it| {
                     string_field(it, "name") == Some(&name) && mcp::specification_version(it) == Some(version)
                 });
@@ -167,7 +168,7 @@ impl McpServers {
         let registry = &self.store.registry;
         let mut set = registry
             .describe(&service)
-            .map(|found| found.set)
+            .map(|found| found.settings)
             .unwrap_or_else(|| ServiceMetadata {
                 ephemeral: false,
                 metadata: [(mcp::GENERATED_SERVICE_METADATA_KEY, "true")]
@@ -212,13 +213,14 @@ impl McpServers {
         registry.update_service(service, set, caller).await
     }
 
-    /// The service of a deleted version, if the registry created it and no other version uses it.
+    /// The service of a deleted MCP server version, if the AI registry created it and no other version uses
+    /// it.
     fn orphaned_service(&self, namespace: &NamespaceId, name: &str, version: &str) -> Option<ServiceKey> {
         let service = auto_created_service_key(namespace, name, version).ok()?;
         let is_listed = self
             .index
             .find(namespace, name)
-            .is_some_and(|it| it.summary.state(version).is_some());
+            .is_some_and(|it| it.summary.version_state(version).is_some());
         let is_used = || {
             self.registration_services(namespace, name)
                 .is_ok_and(|all| all.contains(&service))
@@ -228,7 +230,7 @@ impl McpServers {
             .configs
             .state
             .sync_task()
-            .is_some_and(|task| task.is_remote_owned(namespace));
+            .is_some_and(|task| task.is_namespace_read_only(namespace));
         (self.is_auto_created(&service) && !is_listed && !is_copy && !is_used()).then_some(service)
     }
 
@@ -247,12 +249,12 @@ impl McpServers {
             with_disabled: true,
             ..Filter::default()
         };
-        let hosts = self.store.registry.view(service, &filter)?.hosts;
+        let hosts = self.store.registry.consumer_view(service, &filter)?.hosts;
         Ok(hosts.into_iter().map(|(endpoint, _)| endpoint).collect())
     }
 }
 
-/// The service that the registry creates for a version.
+/// The service that the AI registry creates for an MCP server version.
 fn auto_created_service_key(namespace: &NamespaceId, name: &str, version: &str) -> Result<ServiceKey> {
     let service = referenced_service_key(&mcp::generated_service(namespace, name, version))?;
     // Colons in a version, or spaces in a name while name validation is off, can produce the service name of another

@@ -1,4 +1,4 @@
-//! Prompts and skills: the in-memory version index, and write operations. Contents stay in the tables.
+//! Prompts and skills: the in-memory version index, and write operations. Contents stay on disk.
 
 use std::collections::{BTreeMap, HashMap};
 use std::sync::{Arc, Mutex, PoisonError, RwLock};
@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use bytes::Bytes;
 use tokio::sync::Semaphore;
 
-use super::store::{Store, retry_on_conflict};
+use super::store::{AiStore, retry_on_conflict};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::release::{Release, ReleaseResult};
 use domain::ai::resource::{
     AiResourceError, AiResourceWrite, DESCRIPTION_CHARS_MAX, Key, Kind, Resource, StoredVersion,
@@ -30,11 +30,11 @@ pub struct AiResourceIndex {
 }
 
 impl AiResourceIndex {
-    /// Reads everything from the state, and must be notified of its changes. Reads tables, so it must be called where
-    /// blocking is allowed.
+    /// Loads the index from the replicated state. The caller must then forward state changes to the index.
+    /// Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn open(state: Arc<Reader>) -> std::result::Result<AiResourceIndex, ReadError> {
         let resources = AiResourceIndex {
             state,
@@ -44,7 +44,7 @@ impl AiResourceIndex {
         Ok(resources)
     }
 
-    /// Updates the index from state change events. Called on the applier's thread.
+    /// Updates the index from state change events. Called on the Raft apply thread.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
@@ -97,7 +97,7 @@ impl AiResourceIndex {
             .collect()
     }
 
-    /// See [`AiResources::content`].
+    /// Reads the content of a prompt or skill version from storage.
     fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         let found = self.state.resource_content(key, version);
         found
@@ -105,14 +105,14 @@ impl AiResourceIndex {
             .ok_or_else(|| resource_not_found(key))
     }
 
-    /// A version of a skill. Must be called where blocking is allowed.
+    /// A version of a skill. Must be called from a blocking thread.
     pub(super) fn skill(&self, key: &Key, version: &str) -> Result<Skill> {
         let skill = Skill::from_zip(&self.content(key, version)?);
         skill.map_err(|error| Error::Internal(format!("failed to read skill {}: {error}", key.name)))
     }
 
-    /// Sets the description of a skill to that of the version that clients receive after the change. Must be called
-    /// where blocking is allowed.
+    /// Sets the description of a skill to that of the version that clients receive after the change. Must be
+    /// called from a blocking thread.
     pub(super) fn with_current_description(
         &self,
         key: &Key,
@@ -120,7 +120,7 @@ impl AiResourceIndex {
         mut after: Resource,
     ) -> Resource {
         let [old, new] =
-            [before, &after].map(|it| it.description_version().map(|stored| stored.version.clone()));
+            [before, &after].map(|it| it.version_providing_description().map(|stored| stored.version.clone()));
         if let Some(version) = new.filter(|new| key.kind == Kind::Skill && Some(new) != old.as_ref()) {
             match self.skill(key, &version) {
                 Ok(skill) => after.description = skill.description.into(),
@@ -137,15 +137,15 @@ impl AiResourceIndex {
     }
 }
 
-/// The error for a rejected change.
-pub(super) fn rejection_error(refusal: AiResourceError) -> Error {
-    match refusal {
-        refusal if refusal.is_not_found() => Error::NotFound(refusal.to_string()),
-        refusal if refusal.is_conflict() => Error::Ai {
+/// The error for a rejected change of a prompt or skill.
+pub(super) fn rejection_error(rejection: AiResourceError) -> Error {
+    match rejection {
+        rejection if rejection.is_not_found() => Error::NotFound(rejection.to_string()),
+        rejection if rejection.is_conflict() => Error::Ai {
             refusal: engine::error::AiRejection::Exists,
-            text: refusal.to_string(),
+            text: rejection.to_string(),
         },
-        refusal => Error::Invalid(refusal.to_string()),
+        rejection => Error::Invalid(rejection.to_string()),
     }
 }
 
@@ -153,7 +153,7 @@ fn resource_not_found(key: &Key) -> Error {
     Error::NotFound(format!("{} {} not found", key.kind.as_str(), key.name))
 }
 
-/// Checks a description or a message.
+/// Checks the length of a description or a commit message.
 ///
 /// # Errors
 /// The text is too long.
@@ -179,16 +179,16 @@ const CONCURRENT_UPLOADS_MAX: usize = 2;
 /// The prompts and skills of the AI registry.
 #[derive(Debug)]
 pub struct AiResources {
-    pub(super) store: Store,
+    pub(super) store: AiStore,
     pub(super) applied: Arc<AiResourceIndex>,
     /// Permits for unpacking uploads.
     pub(super) uploads: Semaphore,
-    /// SHA-256 of skills by their MD5.
+    /// Cache of the SHA-256 digests of skills, keyed by content MD5.
     pub(super) digests: Mutex<HashMap<[u8; 16], String>>,
 }
 
 impl AiResources {
-    pub(super) fn new(store: Store, applied: Arc<AiResourceIndex>) -> AiResources {
+    pub(super) fn new(store: AiStore, applied: Arc<AiResourceIndex>) -> AiResources {
         AiResources {
             store,
             applied,
@@ -211,11 +211,11 @@ impl AiResources {
         self.applied.find(key).ok_or_else(|| resource_not_found(key))
     }
 
-    /// Resolves the version that a client requests by number, by label, or by default. A public skill needs no
-    /// permission.
+    /// Resolves the prompt or skill version that a client requests by number, by label, or by default. A
+    /// public skill needs no permission.
     ///
     /// # Errors
-    /// As [`AiResources::get`].
+    /// Same as [`AiResources::get`].
     pub fn resolve_version(
         &self,
         key: &Key,
@@ -245,10 +245,10 @@ impl AiResources {
         self.applied.list_in_namespace(kind, namespace)
     }
 
-    /// The content of a version. Reads the tables, so it must be called where blocking is allowed.
+    /// The content of a prompt or skill version. Reads from storage, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
+    /// The version does not exist, or reading from storage fails.
     pub fn content(&self, key: &Key, version: &str) -> Result<Bytes> {
         self.applied.content(key, version)
     }
@@ -256,7 +256,7 @@ impl AiResources {
     /// Changes an existing prompt or skill.
     ///
     /// # Errors
-    /// The resource does not exist, or `change` fails; otherwise as for any write.
+    /// The resource does not exist, `change` fails, or the Raft write fails.
     pub async fn update<T>(
         &self,
         key: &Key,
@@ -284,7 +284,7 @@ impl AiResources {
     /// Deletes a prompt or a skill with all of its versions. Succeeds if it does not exist.
     ///
     /// # Errors
-    /// As for any release.
+    /// The release fails.
     pub async fn delete(&self, key: &Key, caller: &Caller) -> Result<ReleaseResult> {
         self.store
             .check_write_permission(caller, &key.namespace, &key.name)?;
@@ -296,7 +296,7 @@ impl AiResources {
         .await
     }
 
-    /// Releases a resource if it still equals `before`, whose revision is 0 for a new resource.
+    /// Writes a prompt or skill if it still equals `before`, whose revision is 0 for a new resource.
     pub(super) async fn release_if_unchanged(
         &self,
         key: &Key,
@@ -311,7 +311,7 @@ impl AiResources {
         }
         self.store
             .log
-            .require_feature(Feature::PromptsAndSkills, "prompts and skills need")?;
+            .require_feature(Feature::PromptsAndSkills, "prompts and skills")?;
         if expected == 0 && self.applied.is_full() {
             return Err(Error::Overloaded(format!(
                 "the limit of {RESOURCES_MAX} prompts and skills is reached"

@@ -24,7 +24,7 @@ use engine::error::{Error, Result};
 /// Maximum number of cached skill digests.
 const CACHED_DIGESTS_MAX: usize = 10_000;
 
-/// The content of a new version.
+/// The content of a new prompt or skill version.
 #[derive(Clone, Debug)]
 pub enum VersionContent {
     /// A prompt.
@@ -33,7 +33,7 @@ pub enum VersionContent {
     Skill(Arc<Skill>),
 }
 
-/// Client-supplied options for a new version.
+/// Client-supplied options for a new prompt or skill version.
 #[derive(Clone, Debug, Default)]
 pub struct NewVersion {
     /// Number of the version; `None` for the next one.
@@ -48,10 +48,10 @@ pub struct NewVersion {
     pub is_public: Option<bool>,
     /// Whether to replace an existing draft.
     pub overwrites: bool,
-    /// The version that must be the latest online one; empty if there must be none.
+    /// Precondition: the expected latest online version; empty if no version may be online.
     pub latest: Option<String>,
-    /// Whether the version goes online immediately. If so, content identical to the newest version adds no version,
-    /// unless a number is given.
+    /// Whether the version is published immediately. If so, it is skipped when its content equals the newest
+    /// version and no version number is given.
     pub publishes: bool,
 }
 
@@ -87,9 +87,9 @@ fn invalid_prompt_error(error: serde_json::Error) -> Error {
 
 impl VersionContent {
     /// The content as it is stored.
-    async fn content(&self, message: &str, caller: &Caller) -> Result<Content> {
+    async fn to_stored_content(&self, message: &str, caller: &Caller) -> Result<Content> {
         let bytes = match self {
-            VersionContent::Prompt(prompt) => prompt.write().map_err(invalid_prompt_error)?,
+            VersionContent::Prompt(prompt) => prompt.to_json().map_err(invalid_prompt_error)?,
             VersionContent::Skill(skill) => {
                 let skill = Arc::clone(skill);
                 run_blocking(move || skill.pack())
@@ -111,7 +111,7 @@ impl VersionContent {
     fn update_description(&self, resource: &mut Resource, version: &str) {
         if let VersionContent::Skill(skill) = self
             && resource
-                .description_version()
+                .version_providing_description()
                 .is_some_and(|stored| *stored.version == *version)
         {
             resource.description = skill.description.as_str().into();
@@ -136,7 +136,7 @@ impl AiResources {
     /// Adds a version to a prompt or skill, which may be new. Returns the version, and whether it was added.
     ///
     /// # Errors
-    /// A value is invalid, or there is another draft; otherwise as for any release.
+    /// A value is invalid, there is another draft, or the release fails.
     pub async fn add_version(
         &self,
         key: &Key,
@@ -160,9 +160,9 @@ impl AiResources {
                     (Some(version.to_string()), named == Some(version))
                 }
             };
-            let content = body.content(&new.message, caller).await?;
-            // This also applies if the newest version is offline: the same content must not reappear under another
-            // number.
+            let content = body.to_stored_content(&new.message, caller).await?;
+            // Skip duplicate content even if the newest version is offline: withdrawn content must not
+            // reappear under another version number.
             if let Some(newest) = before
                 .highest_published_version()
                 .filter(|_| new.publishes && !has_number)
@@ -183,7 +183,7 @@ impl AiResources {
                     .map_err(rejection_error)?;
             }
             body.update_description(&mut after, &version);
-            let made = after
+            let created = after
                 .version(&version)
                 .cloned()
                 .ok_or(rejection_error(AiResourceError::NoDraft))?;
@@ -197,7 +197,7 @@ impl AiResources {
                     .warnings
                     .push(format!("{invalid}; using version {version} instead"));
             }
-            Ok(((made, true), released))
+            Ok(((created, true), released))
         })
         .await
     }
@@ -221,7 +221,7 @@ impl AiResources {
     /// Replaces the content of a draft.
     ///
     /// # Errors
-    /// There is no draft; otherwise as [`AiResources::add_version`].
+    /// There is no draft; for other errors, see [`AiResources::add_version`].
     pub async fn update_draft(
         &self,
         key: &Key,
@@ -237,17 +237,17 @@ impl AiResources {
             let draft = before
                 .draft()
                 .ok_or_else(|| rejection_error(AiResourceError::NoDraft))?;
-            let content = body.content(message, caller).await?;
+            let content = body.to_stored_content(message, caller).await?;
             let mut after = Resource::clone(&before);
             body.update_description(&mut after, &draft.version);
-            let contents = after.change_draft(content).map_err(rejection_error)?;
+            let contents = after.update_draft_content(content).map_err(rejection_error)?;
             self.release_if_unchanged(key, &before, Some(after), contents, caller)
                 .await
         })
         .await
     }
 
-    /// The content of a version, for a new one that is based on it.
+    /// Returns the content of an existing version as the starting point for a new version.
     ///
     /// # Errors
     /// The caller may not create a version, or the base version does not exist.
@@ -261,7 +261,7 @@ impl AiResources {
             .check_write_permission(caller, &key.namespace, &key.name)?;
         let (resources, key, version) = (Arc::clone(self), key.clone(), version.to_owned());
         let read = move || match key.kind {
-            Kind::Prompt => resources.prompt(&key, &version).map(VersionContent::Prompt),
+            Kind::Prompt => resources.read_prompt(&key, &version).map(VersionContent::Prompt),
             Kind::Skill => {
                 // The new skill content gets its own version number instead of that of the base version.
                 let files = resources.skill_files(&key, &version)?;
@@ -286,13 +286,13 @@ impl AiResources {
         Ok(self
             .applied
             .find(&remote_version_key(copy)?)
-            .and_then(|here| here.differences(copy, md5)))
+            .and_then(|here| here.differing_properties(copy, md5)))
     }
 
     /// Imports a version from a remote registry; see [`Resource::take`].
     ///
     /// # Errors
-    /// The version is invalid, or would be a second draft; otherwise as for any release.
+    /// The version is invalid or would be a second draft, or the release fails.
     pub async fn import_version(
         &self,
         copy: ExportedAiVersion,
@@ -300,7 +300,7 @@ impl AiResources {
         caller: &Caller,
     ) -> Result<ReleaseResult> {
         let key = &remote_version_key(&copy)?;
-        let copy = &run_blocking(move || copy.check().map(|()| copy))
+        let copy = &run_blocking(move || copy.validate().map(|()| copy))
             .await?
             .map_err(Error::Invalid)?;
         retry_on_conflict(|| async move {
@@ -318,7 +318,7 @@ impl AiResources {
         .await
     }
 
-    /// Unpacks an upload. Only a few are unpacked at the same time.
+    /// Unpacks an uploaded skill archive, with limited concurrency.
     ///
     /// # Errors
     /// The upload is not a zip file, exceeds a limit, or contains a path outside its directory.
@@ -333,28 +333,28 @@ impl AiResources {
             .map_err(invalid_skill_error)
     }
 
-    /// The files of a version of a skill. Must be called where blocking is allowed.
+    /// The files of a version of a skill. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
+    /// The version does not exist, or reading from storage fails.
     pub fn skill_files(&self, key: &Key, version: &str) -> Result<Skill> {
         self.applied.skill(key, version)
     }
 
-    /// A version of a prompt. Must be called where blocking is allowed.
+    /// A version of a prompt. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The version does not exist, or the tables cannot be read.
-    pub fn prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
-        Prompt::read(&self.content(key, version)?).map_err(invalid_prompt_error)
+    /// The version does not exist, or reading from storage fails.
+    pub fn read_prompt(&self, key: &Key, version: &str) -> Result<Prompt> {
+        Prompt::from_json(&self.content(key, version)?).map_err(invalid_prompt_error)
     }
 
-    /// A version of a prompt as clients get it. Must be called where blocking is allowed.
+    /// A version of a prompt as clients get it. Must be called from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn prompt_json(&self, key: &Key, stored: &StoredVersion) -> Result<Value> {
-        let prompt = self.prompt(key, &stored.version)?;
+        let prompt = self.read_prompt(key, &stored.version)?;
         Ok(serde_json::json!({
             "promptKey": key.name,
             "version": stored.version,
@@ -364,8 +364,8 @@ impl AiResources {
         }))
     }
 
-    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing it reads
-    /// the entire skill. Must be called where blocking is allowed.
+    /// Hex SHA-256 of the files of a version, as served by the Agent Skills index. Cached, because computing
+    /// it reads the entire skill. Must be called from a blocking thread.
     ///
     /// # Errors
     /// The skill cannot be read.
@@ -409,9 +409,9 @@ fn with_new_attributes(
     after
 }
 
-/// Rejects a version that is not based on the latest one.
+/// Rejects a new prompt or skill version if the latest version is not the one that the client expects.
 fn check_based_on_latest(key: &Key, resource: &Resource, seen: Option<&str>) -> Result<()> {
-    let latest = resource.latest().map_or("", |latest| &latest.version);
+    let latest = resource.latest_version().map_or("", |latest| &latest.version);
     match seen.is_none_or(|seen| seen == latest) {
         true => Ok(()),
         false => Err(Error::Conflict(format!(

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use crate::service::base::caller::Caller;
 use crate::service::base::log::ReplicatedLog;
-use crate::service::config::{Configs, NewConfig, RawConfigName};
+use crate::service::config::{Configs, PublishRequest, RawConfigName};
 use crate::service::naming::{ServiceName, ServiceRegistry};
 use crate::service::release::{Release, ReleaseResult, Releases};
 use domain::access::{Action, Resource};
@@ -23,7 +23,7 @@ const CONFLICT_ATTEMPTS_MAX: usize = 5;
 
 /// The services on which the AI registry depends.
 #[derive(Clone, Debug)]
-pub struct Store {
+pub struct AiStore {
     /// Stores MCP servers and agents.
     pub configs: Arc<Configs>,
     /// Stores the addresses of MCP servers and agents as service instances.
@@ -37,7 +37,7 @@ pub struct Store {
 }
 
 /// A config of the AI registry.
-pub(super) struct Document<'a> {
+pub(super) struct AiConfigDocument<'a> {
     pub(super) key: ConfigKey,
     pub(super) content: String,
     /// Name of the server or agent.
@@ -46,7 +46,7 @@ pub(super) struct Document<'a> {
     pub(super) expected: StepPrecondition,
 }
 
-impl Store {
+impl AiStore {
     /// Checks read permission. Call this before any lookup, so that a private name is indistinguishable from a missing
     /// one.
     pub(super) fn check_read_permission(
@@ -56,10 +56,10 @@ impl Store {
         name: &str,
     ) -> Result<()> {
         self.releases
-            .check_permission(caller, Resource::ai(namespace, Some(name)), Action::Read)
+            .check_permission(caller, Resource::for_ai_resource(namespace, Some(name)), Action::Read)
     }
 
-    /// Like [`Store::check_read_permission`], for write routes.
+    /// Like [`AiStore::check_read_permission`], for write routes.
     pub(super) fn check_write_permission(
         &self,
         caller: &Caller,
@@ -68,8 +68,8 @@ impl Store {
     ) -> Result<()> {
         self.releases.check_permission(
             caller,
-            Resource::ai(namespace, Some(name)),
-            caller.routing.required_action(),
+            Resource::for_ai_resource(namespace, Some(name)),
+            caller.release_options.required_action(),
         )
     }
 
@@ -87,7 +87,7 @@ impl Store {
     ) -> Result<()> {
         let namespace = service.namespace_id();
         let owner = mcp::owning_server_name(service);
-        let server = owner.as_deref().map(|name| Resource::ai(&namespace, Some(name)));
+        let server = owner.as_deref().map(|name| Resource::for_ai_resource(&namespace, Some(name)));
         if server.is_some_and(|server| self.releases.check_permission(caller, server, action).is_ok()) {
             return Ok(());
         }
@@ -95,27 +95,27 @@ impl Store {
             .check_permission(caller, Resource::service(service), action)
     }
 
-    /// Adds the publish of a config to a release.
+    /// Adds a step that publishes a config to the release.
     pub(super) fn add_publish_step(
         &self,
         release: &mut Release,
-        document: Document<'_>,
+        document: AiConfigDocument<'_>,
         caller: &Caller,
     ) -> Result<()> {
-        let new = NewConfig {
+        let new = PublishRequest {
             name: RawConfigName::from_key(&document.key),
             content: Some(document.content.into()),
             app_name: Some(document.name),
             config_tags: Some(document.tags.into()),
             kind: Some("json"),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         };
         release.publish(self.configs.prepare_publish(new, caller)?, document.expected);
         Ok(())
     }
 
-    /// Adds the removal of a config to a release, if there is such a config.
+    /// Adds a step that removes a config to the release, if the config exists.
     pub(super) fn add_removal_step(
         &self,
         release: &mut Release,
@@ -131,10 +131,10 @@ impl Store {
         }
     }
 
-    /// Commits a release that deletes versions. The deletions may not fit into one log entry, so the change of the
-    /// summary config must be last.
+    /// Commits a release that deletes MCP server or agent versions. The deletions may not fit into one log
+    /// entry, so the change of the summary config must be last.
     pub(super) async fn commit_deletion(&self, release: Release, caller: &Caller) -> Result<ReleaseResult> {
-        if !caller.routing.is_immediate() {
+        if !caller.release_options.is_immediate() {
             return self.releases.execute(caller, release).await;
         }
         let mut released = ReleaseResult::default();
@@ -155,7 +155,7 @@ pub fn parse_namespace(text: Option<&str>) -> Result<NamespaceId> {
     Ok(NamespaceId::new(text))
 }
 
-/// The key of a service that a specification refers to.
+/// The key of a service that an MCP server specification refers to.
 pub(super) fn referenced_service_key(service: &ServiceRef) -> Result<ServiceKey> {
     let name = ServiceName {
         namespace: Some(&service.namespace),
@@ -170,14 +170,14 @@ pub(super) fn ai_rejection_error(refusal: AiRejection, text: String) -> Error {
     Error::Ai { refusal, text }
 }
 
-/// Validates a version that becomes part of Data IDs.
+/// Validates an MCP server or agent version, which becomes part of Data IDs.
 pub(super) fn check_version(version: &str) -> Result<()> {
-    let most = domain::ai::version::LENGTH_MAX;
-    if version.len() <= most && validate::data_id(version).is_ok() {
+    let max = domain::ai::version::LENGTH_MAX;
+    if version.len() <= max && validate::data_id(version).is_ok() {
         return Ok(());
     }
     Err(Error::Invalid(format!(
-        "invalid version {version:?}: it must be 1 to {most} characters long and contain only letters, digits and - \
+        "invalid version {version:?}: it must be 1 to {max} characters long and contain only letters, digits and - \
          _ . :"
     )))
 }

@@ -6,12 +6,12 @@ use std::ops::ControlFlow;
 
 use super::resources::AiResources;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::config::undo::{ReleasesByLogIndex, UndoEffect, UndoItem};
 use crate::service::release::Release;
 use domain::ai::change::VersionChange;
 use domain::ai::resource::{AiResourceWrite, Key, Kind, Resource, State};
-use domain::config::has_reason;
+use domain::config::message_contains_reason;
 use domain::kinds::{Action, AuditSubject};
 use domain::model::NamespaceId;
 use domain::state::Record;
@@ -22,7 +22,7 @@ use engine::error::Result;
 const SCANNED_ROWS_MAX: usize = 100_000;
 
 impl AiResources {
-    /// The releases with this reason that changed a prompt or a skill. Blocks the thread.
+    /// The releases with this change message that changed a prompt or a skill. Blocks the thread.
     pub(in crate::service) fn releases_with_reason(
         &self,
         namespace: Option<&NamespaceId>,
@@ -30,7 +30,7 @@ impl AiResources {
     ) -> Result<ReleasesByLogIndex> {
         let mut found = ReleasesByLogIndex::new();
         self.for_each_change(namespace, |_, record| {
-            if record.release != 0 && has_reason(&record.reason, reason) {
+            if record.release != 0 && message_contains_reason(&record.reason, reason) {
                 let release = (record.release, record.at_ms, record.user.clone());
                 found.entry(record.release).or_insert(release);
             }
@@ -116,7 +116,8 @@ fn resource_key_from_record(record: &Record) -> Option<Key> {
     })
 }
 
-/// Returns the resource with these changes reverted, newest first, or the reason why it is left unchanged.
+/// Returns the prompt or skill with these changes reverted, newest first, or the reason why it is left
+/// unchanged.
 fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, UndoEffect> {
     let (mut back, now_ms) = (now.clone(), clock::wall_ms());
     for change in changes {
@@ -127,13 +128,14 @@ fn revert(now: &Resource, changes: &[Record]) -> std::result::Result<Resource, U
         else {
             return Err(UndoEffect::Final);
         };
-        // A version that was deleted and recreated is a different version.
+        // Do not match a version that was deleted and recreated under the same version number.
         let same = back
             .version(version)
             .filter(|stored| stored.created_ms <= change.at_ms);
         let turned = match (state, same.map(|stored| stored.state)) {
             (State::Draft, _) => return Err(UndoEffect::Final),
-            // Clients that request its label would get no version, or a different one than before the release.
+            // Keep a labelled version online: otherwise clients that request the label would get no version,
+            // or a different one than before the release.
             (State::Online, _) if back.labels.values().any(|labelled| labelled == version) => {
                 return Err(UndoEffect::Keep);
             }

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use super::caller::{Caller, Identity};
 use super::readiness::Readiness;
-use super::routing::MultiPartRelease;
+use super::release_options::MultiPartRelease;
 use domain::model::NamespaceId;
 use domain::proposal::EMERGENCY_ROLE;
 use domain::seeded::{self, Bug};
@@ -26,7 +26,7 @@ pub struct ReplicatedLog {
 }
 
 impl ReplicatedLog {
-    /// The log of this node, whose commands are applied to `state`.
+    /// Creates a handle to this node's Raft log, whose commands are applied to `state`.
     pub fn new(
         consensus: Handle,
         state: Arc<Reader>,
@@ -43,25 +43,25 @@ impl ReplicatedLog {
 
     /// Proposes a command and waits until it is applied on this node, so that local reads see the result.
     pub(in crate::service) async fn propose(&self, caller: &Caller, command: Command) -> Result<Outcome> {
-        self.check_command_locally_owned(caller, &command)?;
+        self.check_command_namespaces_writable(caller, &command)?;
         self.submit_command(caller, self.audit_author(caller, &command), command)
             .await
     }
 
-    /// Like [`ReplicatedLog::propose`], for a release whose ID is needed. Requires feature level 4. Later parts of a
-    /// multi-part release wait until the first part has its ID.
+    /// Like [`ReplicatedLog::propose`], but also assigns the release ID. Requires feature level 4. Later
+    /// parts of a multi-part release wait until the first part has its ID.
     pub(in crate::service) async fn propose_release_part(
         &self,
         caller: &Caller,
         series: &MultiPartRelease,
         command: Command,
     ) -> Result<Outcome> {
-        self.check_command_locally_owned(caller, &command)?;
+        self.check_command_namespaces_writable(caller, &command)?;
         let mut id = series.id.lock().await;
         let author = Author {
             release: Some(id.unwrap_or_default()),
             reason: match command {
-                Command::Resource(_) => caller.routing.reason.clone(),
+                Command::Resource(_) => caller.release_options.reason.clone(),
                 _ => String::new(),
             },
             ..caller.author()
@@ -85,17 +85,18 @@ impl ReplicatedLog {
     ) -> Result<Outcome> {
         // Subtract the queueing time from the timeout. Otherwise an SDK would retry a delayed write that is still in
         // progress.
-        let left = self.write_timeout.saturating_sub(caller.waited);
+        let left = self.write_timeout.saturating_sub(caller.queue_time);
         let deadline = clock::now() + left.max(self.write_timeout / 5);
         loop {
             self.readiness.check_not_lagging()?;
-            let revision = self.confirm_access(caller, &command)?;
+            let revision = self.recheck_authorization(caller, &command)?;
             match self
                 .consensus
                 .propose_checked(author.as_ref(), revision, &command, deadline)
                 .await?
             {
-                // This node has applied the rejection, so it now has the access data that caused it.
+                // The write was authorized against outdated permissions. This node now has the new ones, so
+                // retry.
                 Outcome::AccessOutdated if clock::now() < deadline => {}
                 Outcome::AccessOutdated => return Err(ProposeError::Overloaded.into()),
                 outcome => return Ok(outcome),
@@ -103,9 +104,9 @@ impl ReplicatedLog {
         }
     }
 
-    /// Checks that the caller may still write the command. Returns the revision of the access data that was checked, if
-    /// the state can verify it.
-    fn confirm_access(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
+    /// Checks that the caller may still write the command. Returns the revision of the access control data
+    /// that was checked, if the state machine can verify it.
+    fn recheck_authorization(&self, caller: &Caller, command: &Command) -> Result<Option<u64>> {
         let Some(authorization) = &caller.authorization else {
             return Ok(None);
         };
@@ -113,41 +114,42 @@ impl ReplicatedLog {
             return Ok(None);
         }
         let directory = self.state.access_directory();
-        authorization.recheck_write(&caller.who, command, &directory)?;
+        authorization.recheck_write(&caller.identity, command, &directory)?;
         Ok(Some(directory.revision()))
     }
 
-    /// The author, if the audit log or an approval rule needs one. The server's own actions are not audited.
+    /// The author to store with a command, if the audit log or an approval rule needs one. The server's own
+    /// actions are not audited.
     fn audit_author(&self, caller: &Caller, command: &Command) -> Option<Author> {
         let level = self.state.feature_level();
-        let is_copy = caller.who == Identity::Follower && matches!(command, Command::Resource(_));
+        let is_copy = caller.identity == Identity::RegistrySync && matches!(command, Command::Resource(_));
         let is_audited = (caller.address.is_some() || is_copy)
             && Feature::AuditLog.is_enabled_at_level(level)
             && command.is_administrative_change();
         let is_proposal = matches!(command, Command::Proposal(_));
-        let is_guarded = self.state.has_approval_rules() && command.can_need_approval();
+        let is_guarded = self.state.has_approval_rules() && command.may_require_approval();
         if !(is_audited || is_proposal || is_guarded) {
             return None;
         }
         if Feature::AuditReasons.is_enabled_at_level(level) {
             return Some(caller.author());
         }
-        // Older nodes do not support these fields.
+        // Clear the author type and the emergency reason, which older nodes do not support.
         Some(Author {
-            standing: AuthorType::Program,
+            author_type: AuthorType::Program,
             emergency: String::new(),
             ..caller.author()
         })
     }
 
     /// Rejects commands that change read-only namespaces synced from another site.
-    fn check_command_locally_owned(&self, caller: &Caller, command: &Command) -> Result<()> {
+    fn check_command_namespaces_writable(&self, caller: &Caller, command: &Command) -> Result<()> {
         match self.state.sync_task() {
             Some(task) if task.is_read_only => {
                 let changed = command.changed_namespaces();
                 changed
                     .iter()
-                    .try_for_each(|id| self.check_locally_owned(caller, id))
+                    .try_for_each(|id| self.check_namespace_writable(caller, id))
             }
             _ => Ok(()),
         }
@@ -155,7 +157,7 @@ impl ReplicatedLog {
 
     /// Rejects changes to a namespace that is copied from another site. A node that has not yet applied the start of
     /// the sync may let a change through; the sync then reverts and reports it.
-    pub(in crate::service) fn check_locally_owned(
+    pub(in crate::service) fn check_namespace_writable(
         &self,
         caller: &Caller,
         namespace: &NamespaceId,
@@ -163,9 +165,9 @@ impl ReplicatedLog {
         let owner = self
             .state
             .sync_task()
-            .filter(|task| task.is_remote_owned(namespace));
+            .filter(|task| task.is_namespace_read_only(namespace));
         match owner {
-            Some(task) if caller.who != Identity::Follower => Err(Error::Invalid(format!(
+            Some(task) if caller.identity != Identity::RegistrySync => Err(Error::Invalid(format!(
                 "namespace {namespace} is a read-only copy: change it at {}",
                 task.address()
             ))),
@@ -180,10 +182,10 @@ impl ReplicatedLog {
         command: &Command,
     ) -> Result<Option<Outcome>> {
         self.catch_up().await?;
-        self.check_command_locally_owned(caller, command)?;
+        self.check_command_namespaces_writable(caller, command)?;
         let author = caller.author();
         self.consensus.check(Some(&author), command)?;
-        let is_emergency = author.standing == AuthorType::Person
+        let is_emergency = author.author_type == AuthorType::Person
             && !author.emergency.is_empty()
             && self
                 .state
@@ -205,14 +207,15 @@ impl ReplicatedLog {
         Ok(self.consensus.read_index(deadline).await?)
     }
 
-    /// Rejects a feature that not all nodes support yet. `what` ends with "need" or "needs".
+    /// Rejects a feature that not all nodes support yet. `what` is a plural noun phrase that names the
+    /// feature.
     pub(in crate::service) fn require_feature(&self, feature: Feature, what: &str) -> Result<()> {
         if self.state.has_feature(feature) {
             return Ok(());
         }
         let level = feature.level();
         Err(Error::Unavailable(format!(
-            "{what} feature level {level}, which is enabled once every node of the cluster runs this version"
+            "{what} need feature level {level}, which is enabled once every node of the cluster runs this version"
         )))
     }
 

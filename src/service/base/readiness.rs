@@ -6,7 +6,7 @@
 //! copy of a config, and one that receives an empty list loses its providers. Configs, namespaces and persistent
 //! instances are therefore served only after this node has caught up with a leader. If it finds no leader but has local
 //! data, it serves that data after a while, because a stale config is better than none. It then knows that it may be
-//! stale ([`Readiness::is_current`]) and never returns "not found".
+//! stale ([`Readiness::is_up_to_date`]) and never returns "not found".
 //!
 //! Ephemeral instances do not depend on the log. A node that was a member before accepts gRPC clients immediately, and
 //! they can register and keep their instances alive. (The registry itself decides when consumers may see them.)
@@ -30,9 +30,9 @@ use engine::cluster::ReplicaState;
 use engine::consensus::Handle;
 use engine::error::{Error, Result};
 
-/// Time that a node with data waits for a leader. An election takes a second.
+/// Time that a starting node waits for a leader before it serves its local data. An election takes a second.
 const LEADER_WAIT_TIMEOUT: Duration = Duration::from_secs(5);
-/// If there is a leader, the node waits as long as it makes progress, and this long after the last progress. Progress
+/// Time without progress after which a starting node stops waiting to catch up with the leader. Progress
 /// stops if its disk is full or if it cannot reach the leader.
 const NO_PROGRESS_TIMEOUT: Duration = Duration::from_secs(15);
 /// Timeout for applying the entries that were known to be committed at startup. They are on the local disk, and there
@@ -58,7 +58,7 @@ pub struct Readiness {
     /// Wakes long polls when this node begins to lag.
     lagging: Notify,
     /// Wakes waiting requests when the stage changes.
-    risen: Notify,
+    stage_changed: Notify,
 }
 
 impl Readiness {
@@ -68,7 +68,7 @@ impl Readiness {
 
     fn advance_stage(&self, stage: u8) {
         self.stage.fetch_max(stage, Ordering::AcqRel);
-        self.risen.notify_waiters();
+        self.stage_changed.notify_waiters();
     }
 
     /// True while clients may not connect yet.
@@ -95,13 +95,13 @@ impl Readiness {
     }
 
     /// Whether this node may return "not found": it has caught up, and knows of no entry that it is missing.
-    pub fn is_current(&self) -> bool {
+    pub fn is_up_to_date(&self) -> bool {
         self.has_caught_up()
             && (self.has_staleness(Staleness::None) || self.has_staleness(Staleness::Isolated))
     }
 
-    /// True while clients are better served by another node. A node that does not serve replicated data yet counts as
-    /// starting, not as lagging.
+    /// True while this node is behind the cluster, so clients should use another node. A node that does not
+    /// serve replicated data yet counts as starting, not as lagging.
     pub fn is_lagging(&self) -> bool {
         self.has_staleness(Staleness::Lagging) && self.stage() >= STAGE_LEADERLESS
     }
@@ -135,7 +135,7 @@ impl Readiness {
         self.staleness.load(Ordering::Acquire) == staleness as u8
     }
 
-    /// Stores the newest result of the detector.
+    /// Stores the latest result of the staleness detector.
     pub(crate) fn set_staleness(&self, staleness: Staleness) {
         self.staleness.store(staleness as u8, Ordering::Release);
         if self.is_lagging() {
@@ -160,14 +160,14 @@ impl Readiness {
     /// Waits briefly until replicated data may be served.
     ///
     /// # Errors
-    /// As [`Readiness::check_log_readable`].
+    /// Same as [`Readiness::check_log_readable`].
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn wait_until_log_readable(&self) -> Result<()> {
         let risen = async {
             loop {
-                let mut risen = std::pin::pin!(self.risen.notified());
+                let mut risen = std::pin::pin!(self.stage_changed.notified());
                 // Registers for notifications before the check, so that no change in between is missed.
                 risen.as_mut().enable();
                 if self.check_log_readable().is_ok() {
@@ -177,24 +177,24 @@ impl Readiness {
             }
         };
         if self.check_log_readable().is_err() {
-            // The result is checked below.
+            // Ignore a timeout: readiness is checked again below.
             let _late = timeout(CATCH_UP_WAIT, risen).await;
         }
         self.check_log_readable()
     }
 
     /// Marks this node as up to date.
-    pub(crate) fn set_current(&self) {
+    pub(crate) fn set_up_to_date(&self) {
         self.advance_stage(STAGE_UP_TO_DATE);
     }
 
     /// Allows clients to connect, while replicated data is not available yet.
-    pub(crate) fn set_naming_only(&self) {
+    pub(crate) fn allow_naming_requests(&self) {
         self.advance_stage(STAGE_NAMING_ONLY);
     }
 
-    /// Catches up with the leader and sets the stages; returns when this node is up to date. `committed` is the index
-    /// that this node knew to be committed at its start.
+    /// Catches up with the leader and advances the startup stage; returns when this node is up to date.
+    /// `committed` is the index that this node knew to be committed at its start.
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
@@ -202,16 +202,16 @@ impl Readiness {
         let started = clock::now();
         let (mut applied, mut moved) = (consensus.applied(), started);
         loop {
-            // A node without data may be about to join a cluster that knows more.
+            // An empty node must not accept clients early: it may be about to join a cluster that has data.
             if consensus.applied().0 > 0 {
-                self.set_naming_only();
+                self.allow_naming_requests();
             }
             if consensus.read_index(clock::now() + read_timeout).await.is_ok() {
                 tracing::info!(
                     ms = started.elapsed().as_millis() as u64,
                     "caught up with the leader"
                 );
-                return self.set_current();
+                return self.set_up_to_date();
             }
             if consensus.applied() > applied {
                 (applied, moved) = (consensus.applied(), clock::now());
@@ -222,11 +222,11 @@ impl Readiness {
                 Some(_) => moved + NO_PROGRESS_TIMEOUT,
             };
             if clock::now() >= until && self.stage() == STAGE_NAMING_ONLY {
-                let why = match leader {
+                let reason = match leader {
                     None => "no leader found",
                     Some(_) => "no updates received from the leader",
                 };
-                tracing::warn!("{why}; serving clients the data that this node knows to be committed");
+                tracing::warn!("{reason}; serving clients the data that this node knows to be committed");
                 // An error means that the node is stopping, in which case no requests are served.
                 let _stopping = consensus
                     .wait_applied(committed, clock::now() + APPLY_COMMITTED_TIMEOUT)

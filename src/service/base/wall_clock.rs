@@ -15,16 +15,17 @@ use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::consensus::Handle;
 
-/// Clocks that differ by more than this disagree. A larger step of the local clock is a jump.
+/// Maximum tolerated difference between two clocks, in milliseconds. A larger step of the local clock counts
+/// as a clock jump.
 const TOLERANCE_MS: u64 = 60_000;
-/// Age at which a member's reading is no longer used.
+/// Age at which a member's clock reading is no longer used.
 const READING_AGE_MAX: Duration = Duration::from_secs(10);
-/// Time for which a node waits for a majority before it acts on its own clock.
+/// Time for which a node waits for a majority to confirm its clock before it trusts the clock anyway.
 const MAJORITY_TIMEOUT: Duration = Duration::from_secs(5);
-/// Period after a clock jump during which nothing expires.
+/// Period after a clock jump during which time-based expiry is suspended.
 const SETTLING_PERIOD: Duration = Duration::from_secs(3_600);
 
-/// A wall clock at an instant of the local monotonic clock.
+/// A wall-clock time, paired with the local monotonic time at which it was read.
 #[derive(Clone, Copy, Debug)]
 pub(in crate::service) struct ClockReading {
     pub(in crate::service) wall_ms: i64,
@@ -70,7 +71,7 @@ impl ClockStatus {
     }
 }
 
-/// The checked wall clock of a node.
+/// A node's wall clock, verified against the clocks of its peers.
 #[derive(Debug)]
 pub struct WallClock {
     consensus: Handle,
@@ -94,25 +95,26 @@ impl WallClock {
 
     /// The current result of the clock comparison.
     pub fn status(&self) -> ClockStatus {
-        self.check().verdict
+        self.check().status
     }
 
-    /// Unix time in milliseconds, unless the clock is wrong or must be compared again first.
+    /// Unix time in milliseconds, or `None` if the local clock is wrong or must first be compared with the
+    /// peers again.
     pub fn trusted_now_ms(&self) -> Option<i64> {
         self.check().trusted_ms
     }
 
-    /// As [`WallClock::trusted_ms`], and only if this process has seen no jump within the last hour.
-    pub fn settled_now_ms(&self) -> Option<i64> {
+    /// Like [`WallClock::trusted_now_ms`], but only if this process has seen no jump within the last hour.
+    pub fn now_ms_if_no_recent_jump(&self) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
             .filter(|_| check.since_jump.is_none_or(|time| time >= SETTLING_PERIOD))
     }
 
-    /// Like [`WallClock::trusted_ms`], but only if the clock has run for `time` without a jump. Startup counts as a
-    /// jump, because a wrong clock is often corrected while the machine boots.
-    pub fn stable_now_ms(&self, time: Duration) -> Option<i64> {
+    /// Like [`WallClock::trusted_now_ms`], but only if the clock has run for `time` without a jump. Startup
+    /// counts as a jump, because a wrong clock is often corrected while the machine boots.
+    pub fn now_ms_if_stable_for(&self, time: Duration) -> Option<i64> {
         let check = self.check();
         check
             .trusted_ms
@@ -126,7 +128,7 @@ impl WallClock {
         if seeded::is_enabled(Bug::ClockTrusted) {
             let (verdict, trusted_ms) = (ClockStatus::Confirmed, Some(now.wall_ms));
             return ClockCheck {
-                verdict,
+                status: verdict,
                 trusted_ms,
                 since_jump: None,
                 since_start: Duration::MAX,
@@ -143,7 +145,7 @@ impl WallClock {
 /// The result of checking one reading of the local clock.
 #[derive(Debug)]
 struct ClockCheck {
-    verdict: ClockStatus,
+    status: ClockStatus,
     trusted_ms: Option<i64>,
     since_jump: Option<Duration>,
     since_start: Duration,
@@ -152,20 +154,20 @@ struct ClockCheck {
 /// The clock readings collected so far. Performs no I/O.
 #[derive(Debug)]
 struct ClockHistory {
-    here: NodeId,
+    local_id: NodeId,
     started: Instant,
     last: ClockReading,
     jumped: Option<Instant>,
     /// Start of the period in which no majority has confirmed or refuted the local clock.
     undecided: Option<Instant>,
-    /// The newest reading of each member.
+    /// The newest clock reading of each member.
     members: BTreeMap<NodeId, ClockReading>,
 }
 
 impl ClockHistory {
-    fn new(here: NodeId, first: ClockReading) -> ClockHistory {
+    fn new(local_id: NodeId, first: ClockReading) -> ClockHistory {
         ClockHistory {
-            here,
+            local_id,
             started: first.at,
             last: first,
             jumped: None,
@@ -183,15 +185,15 @@ impl ClockHistory {
         }
         self.members
             .retain(|_, reading| now.at < reading.at + READING_AGE_MAX);
-        let verdict = self.compare_with_voters(now, voters);
-        let is_undecided = matches!(verdict, ClockStatus::Unconfirmed | ClockStatus::Disputed);
+        let status = self.compare_with_voters(now, voters);
+        let is_undecided = matches!(status, ClockStatus::Unconfirmed | ClockStatus::Disputed);
         self.undecided = is_undecided.then(|| self.undecided.unwrap_or(now.at));
         let has_waited = self
             .undecided
             .is_some_and(|since| now.at - since >= MAJORITY_TIMEOUT);
         ClockCheck {
-            trusted_ms: (verdict == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
-            verdict,
+            trusted_ms: (status == ClockStatus::Confirmed || has_waited).then_some(now.wall_ms),
+            status,
             since_jump: self.jumped.map(|jumped| now.at - jumped),
             since_start: now.at - self.started,
         }
@@ -203,7 +205,7 @@ impl ClockHistory {
             .iter()
             .map(|(id, reading)| (*id, reading.extrapolate_ms(now.at)));
         let (agreeing, others): (Vec<_>, Vec<_>) = times.partition(|(_, ms)| clocks_agree(*ms, now.wall_ms));
-        if voters.has_quorum(|id| id == self.here || agreeing.iter().any(|(member, _)| *member == id)) {
+        if voters.has_quorum(|id| id == self.local_id || agreeing.iter().any(|(member, _)| *member == id)) {
             return ClockStatus::Confirmed;
         }
         for (_, reference_ms) in &others {
@@ -233,16 +235,16 @@ mod tests {
 
     const YEAR_MS: i64 = 365 * 86_400_000;
 
-    /// Node 1 of a cluster.
-    struct Node {
+    /// A simulated node with ID 1, whose clock is under test.
+    struct SimulatedNode {
         history: ClockHistory,
         voters: Configuration,
-        /// The true time.
+        /// The correct time in the simulation, without clock errors.
         now: ClockReading,
     }
 
-    impl Node {
-        fn with_voters(voters: u64) -> Node {
+    impl SimulatedNode {
+        fn with_voters(voters: u64) -> SimulatedNode {
             let now = ClockReading {
                 wall_ms: 50 * YEAR_MS,
                 at: clock::now(),
@@ -251,7 +253,7 @@ mod tests {
                 voters: (1..=voters).map(NodeId).collect(),
                 ..Configuration::default()
             };
-            Node {
+            SimulatedNode {
                 history: ClockHistory::new(NodeId(1), now),
                 voters,
                 now,
@@ -281,10 +283,10 @@ mod tests {
     #[test]
     fn jump_is_detected_before_next_peer_query() {
         for error_ms in [YEAR_MS, -YEAR_MS, 62_000] {
-            let mut node = Node::with_voters(3);
+            let mut node = SimulatedNode::with_voters(3);
             assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
             let check = node.run_round(error_ms, &[]);
-            assert_eq!(check.verdict, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
+            assert_eq!(check.status, ClockStatus::Wrong(vec![NodeId(2), NodeId(3)]));
             assert_eq!(check.trusted_ms, None);
             assert!((0..100).all(|_| node.run_round(error_ms, &[0, 0]).trusted_ms.is_none()));
             assert!(node.run_round(0, &[0, 0]).trusted_ms.is_some());
@@ -292,10 +294,10 @@ mod tests {
     }
 
     #[test]
-    fn one_wrong_follower_and_small_differences_do_not_matter() {
-        let mut node = Node::with_voters(3);
-        assert_eq!(node.run_round(0, &[YEAR_MS, 0]).verdict, ClockStatus::Confirmed);
-        assert_eq!(node.run_round(50_000, &[0, 0]).verdict, ClockStatus::Confirmed);
+    fn clock_is_trusted_despite_small_skew_or_one_wrong_follower() {
+        let mut node = SimulatedNode::with_voters(3);
+        assert_eq!(node.run_round(0, &[YEAR_MS, 0]).status, ClockStatus::Confirmed);
+        assert_eq!(node.run_round(50_000, &[0, 0]).status, ClockStatus::Confirmed);
     }
 
     #[test]
@@ -305,19 +307,19 @@ mod tests {
             (&[YEAR_MS], ClockStatus::Disputed),
             (&[], ClockStatus::Unconfirmed),
         ] {
-            let mut node = Node::with_voters(3);
+            let mut node = SimulatedNode::with_voters(3);
             assert!((0..5).all(|_| node.run_round(0, errors_ms).trusted_ms.is_none()));
             let check = node.run_round(0, errors_ms);
             assert_eq!(
-                (check.verdict, check.trusted_ms),
+                (check.status, check.trusted_ms),
                 (verdict, Some(node.now.wall_ms))
             );
         }
     }
 
     #[test]
-    fn single_node_notices_each_jump() {
-        let mut node = Node::with_voters(1);
+    fn single_node_detects_each_clock_jump() {
+        let mut node = SimulatedNode::with_voters(1);
         assert_eq!(node.run_round(0, &[]).since_jump, None);
         assert_eq!(node.run_round(YEAR_MS, &[]).since_jump, Some(Duration::ZERO));
         assert_eq!(

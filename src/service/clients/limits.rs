@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use super::admission::Admission;
 use crate::service::base::caller::Caller;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::documents::{self, ATTEMPTS_MAX, Documents};
 use crate::service::base::log::ReplicatedLog;
-use crate::service::base::shared::SharedDependencies;
 use domain::kinds::document;
 use domain::overload::LIMITS_MAX;
 pub use domain::overload::Limit;
@@ -18,20 +18,20 @@ use engine::error::{Error, Result};
 
 /// The client rate limits of the cluster.
 #[derive(Debug)]
-pub struct Limits {
+pub struct ClientRateLimits {
     log: ReplicatedLog,
     state: Arc<Reader>,
     documents: Documents,
     admission: Arc<Admission>,
-    /// The documents from which the enforced limits were read, and the Unix time range, in milliseconds, within which
-    /// no limit expires. A clock that is set back also leaves this range, so a limit that expired because of a wrong
-    /// clock applies again.
+    /// The settings documents from which the enforced rate limits were read, and the Unix time range, in
+    /// milliseconds, within which no limit expires. Limits are reloaded when the clock leaves this range in
+    /// either direction, so a limit that expired because of a wrong clock applies again.
     enforced: Mutex<(Arc<document::Documents>, Range<i64>)>,
 }
 
-impl Limits {
-    pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> Limits {
-        Limits {
+impl ClientRateLimits {
+    pub(super) fn new(shared: &SharedDependencies, admission: Arc<Admission>) -> ClientRateLimits {
+        ClientRateLimits {
             log: shared.log.clone(),
             state: Arc::clone(&shared.state),
             documents: Documents::new(&shared.log, &shared.state),
@@ -40,8 +40,8 @@ impl Limits {
         }
     }
 
-    /// The unexpired limits, with their numbers. A limit that cannot be parsed is listed without values, so that it can
-    /// be removed.
+    /// The unexpired rate limits, with their IDs. A limit that cannot be parsed is listed without values, so
+    /// that it can be removed.
     pub fn all(&self) -> Vec<(u32, Limit)> {
         let stored = (1..=LIMITS_MAX).filter_map(|number| {
             let limit = self.documents.get::<Limit>(&number).transpose()?;
@@ -51,51 +51,51 @@ impl Limits {
         stored.filter(|(_, limit)| !limit.has_expired(now_ms)).collect()
     }
 
-    /// Adds a limit under the lowest free number, and returns that number.
+    /// Adds a rate limit under the lowest free ID, and returns that ID.
     ///
     /// # Errors
-    /// The limit is invalid, or there are too many; otherwise as for any write.
+    /// The limit is invalid, there are too many limits, or the Raft write fails.
     pub async fn add(&self, limit: Limit, caller: &Caller) -> Result<u32> {
         limit.check().map_err(|wrong| Error::Invalid(wrong.to_owned()))?;
-        self.log.require_feature(Feature::ClientLimits, "limits need")?;
+        self.log.require_feature(Feature::ClientLimits, "client rate limits")?;
         for _ in 0..ATTEMPTS_MAX {
             let mut places =
                 (1..=LIMITS_MAX).map(|number| (number, self.documents.current::<Limit>(&number)));
             let is_over = |old: Option<Limit>| old.is_none_or(|old| old.has_expired(clock::wall_ms()));
             let Some((number, seen)) = places.find(|(_, seen)| seen.value().is_ok_and(is_over)) else {
                 return Err(Error::Invalid(format!(
-                    "the maximum of {LIMITS_MAX} limits is reached: remove one first"
+                    "the maximum of {LIMITS_MAX} client limits is reached: remove one first"
                 )));
             };
             if self.documents.replace(caller, &seen, Some(&limit)).await? {
-                self.enforce();
+                self.reload_if_changed();
                 return Ok(number);
             }
         }
         Err(documents::contention_error())
     }
 
-    /// A warning if the user of a limit does not exist or is an administrator.
-    pub fn warning(&self, limit: &Limit) -> Option<&'static str> {
-        limit.warning(&self.state.access_directory())
+    /// A warning if the user named in a rate limit does not exist or is an administrator.
+    pub fn user_warning(&self, limit: &Limit) -> Option<&'static str> {
+        limit.no_effect_warning(&self.state.access_directory())
     }
 
-    /// Removes a limit.
+    /// Removes a rate limit.
     ///
     /// # Errors
-    /// There is no limit with this number; otherwise as for any write.
+    /// There is no limit with this ID, or the Raft write fails.
     pub async fn remove(&self, number: u32, caller: &Caller) -> Result<()> {
         let removal = |seen: &document::DocumentSnapshot| match seen.exists() {
             true => Ok(None),
             false => Err(Error::NotFound(format!("limit {number} not found"))),
         };
         self.documents.update::<Limit>(caller, &number, removal).await?;
-        self.enforce();
+        self.reload_if_changed();
         Ok(())
     }
 
     /// Passes the current limits to admission control, if they may have changed.
-    pub(super) fn enforce(&self) {
+    pub(super) fn reload_if_changed(&self) {
         let mut enforced = self.enforced.lock().unwrap_or_else(PoisonError::into_inner);
         let documents = self.state.documents();
         if Arc::ptr_eq(&enforced.0, &documents) && enforced.1.contains(&clock::wall_ms()) {

@@ -17,7 +17,7 @@ const SAME_PROCESS_WINDOW_MS: i64 = 10_000;
 /// Label in which SDKs state the purpose of a connection: `config`, `naming` or `lock`.
 const MODULE_LABEL: &str = "module";
 
-/// One process, or several that are indistinguishable.
+/// A client process, or a group of client processes that cannot be told apart.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct ClientProcess {
@@ -61,7 +61,8 @@ pub fn group_into_processes(connections: Vec<(u64, ConnectedClient)>) -> Vec<Cli
         connections.sort_by_key(|(_, client)| client.registered_ms);
         for (application, connections) in group_by_application(connections) {
             let groups = if max_connections_per_module(&connections) == 1 {
-                // With one connection per module, even a reopened connection belongs to this process.
+                // With one connection per SDK module (config, naming), there is only one process, however far
+                // apart the connect times are.
                 vec![connections]
             } else {
                 split_by_connect_time(connections)
@@ -100,7 +101,7 @@ fn merge_unnamed_groups(all: Vec<ClientProcess>) -> Vec<ClientProcess> {
     let mut halves: Vec<Vec<ClientProcess>> = vec![Vec::new(); nameless.len()];
     let mut found = Vec::new();
     for one in others {
-        // The unnamed groups are sorted by time.
+        // The groups without an application name are sorted by connect time.
         let first = nameless
             .partition_point(|group| group.newest_connection_ms() < one.begun_ms - SAME_PROCESS_WINDOW_MS);
         let is_half = !one.application.is_empty()
@@ -179,7 +180,7 @@ fn group_by_application(
     found
 }
 
-/// The application of these connections if they all have the same.
+/// The application name that all of these connections share, if any.
 fn common_application(named: &[NamedConnection]) -> Option<&str> {
     let (first, last) = (named.first()?, named.last()?);
     (first.run == last.run).then_some(&first.application)
@@ -248,7 +249,7 @@ mod tests {
         connection
     }
 
-    fn ids(found: &[ClientProcess]) -> Vec<(usize, Vec<&str>)> {
+    fn connection_ids_by_process(found: &[ClientProcess]) -> Vec<(usize, Vec<&str>)> {
         fn connection_ids(one: &ClientProcess) -> Vec<&str> {
             one.connections.iter().map(|(_, client)| &*client.id).collect()
         }
@@ -263,11 +264,11 @@ mod tests {
             connection("c", "10.0.0.1", "config", 60_000),
             connection("d", "10.0.0.1", "naming", 61_000),
             connection("e", "10.0.0.2", "config", 0),
-            // Reopened after its node was restarted.
+            // This connection was reopened after its node was restarted.
             connection("f", "10.0.0.2", "naming", 900_000),
         ]);
         assert_eq!(
-            ids(&found),
+            connection_ids_by_process(&found),
             [(1, vec!["a", "b"]), (1, vec!["c", "d"]), (1, vec!["e", "f"])]
         );
         assert_eq!(found[0].application, "");
@@ -280,7 +281,7 @@ mod tests {
             with_application_name(connection("b", "10.0.0.1", "config", 60_000), "order"),
         ];
         let found = group_into_processes(connections.clone());
-        assert_eq!(ids(&found), [(1, vec!["a", "b"])]);
+        assert_eq!(connection_ids_by_process(&found), [(1, vec!["a", "b"])]);
         assert_eq!(found[0].application, "order");
 
         connections.extend([
@@ -292,7 +293,7 @@ mod tests {
         let names: Vec<_> = found.iter().map(|one| one.application.as_str()).collect();
         assert_eq!(names, ["", "order", "payment"]);
         let expected = [(1, vec!["a"]), (1, vec!["b", "c"]), (1, vec!["d", "e"])];
-        assert_eq!(ids(&found), expected);
+        assert_eq!(connection_ids_by_process(&found), expected);
     }
 
     #[test]
@@ -304,7 +305,7 @@ mod tests {
             connection("d", "10.0.0.1", "naming", 30),
             with_application_name(connection("e", "10.0.0.1", "config", 60_000), "report"),
         ]);
-        assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
+        assert_eq!(connection_ids_by_process(&found), [(2, vec!["a", "b", "c", "d"]), (1, vec!["e"])]);
         assert_eq!(
             (found[0].application.as_str(), found[0].begun_ms),
             ("order, payment", 0)
@@ -319,6 +320,6 @@ mod tests {
             connection("c", "10.0.0.1", "config", 20),
             connection("d", "10.0.0.1", "config", 30),
         ]);
-        assert_eq!(ids(&found), [(2, vec!["a", "b", "c", "d"])]);
+        assert_eq!(connection_ids_by_process(&found), [(2, vec!["a", "b", "c", "d"])]);
     }
 }

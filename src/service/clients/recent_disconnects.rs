@@ -7,7 +7,7 @@ use std::sync::{Mutex, PoisonError};
 use serde::{Deserialize, Serialize};
 
 use super::Clients;
-use crate::service::peer_queries::{NamedService, PeerQuery};
+use crate::service::peer_queries::{QueriedService, PeerQuery};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId, ServiceKey};
 use engine::clock;
@@ -18,8 +18,8 @@ const DISCONNECTS_MAX: usize = 1_000;
 const NAMES_PER_CONNECTION_MAX: usize = 100;
 /// Maximum number of connections in a response.
 const REPORTED_MAX: usize = 50;
-/// Maximum time between the exit of a process and the loss of its service, in milliseconds. Missed heartbeats are only
-/// detected after 30 s.
+/// Maximum time between the exit of a process and the removal of its service's last instance, in
+/// milliseconds. Missed heartbeats are only detected after 30 s.
 const LOSS_DETECTION_WINDOW_MS: u64 = 60_000;
 /// The connections of one process close within this window, in milliseconds.
 const SAME_PROCESS_WINDOW_MS: u64 = 2_000;
@@ -68,8 +68,8 @@ impl RecentDisconnects {
         });
     }
 
-    /// The response to [`PeerQuery::Departed`].
-    pub(in crate::service) fn find_near_time(
+    /// Returns the connections that closed around the given time. Handles [`PeerQuery::Departed`].
+    pub(in crate::service) fn find_closed_around(
         &self,
         at_ms: i64,
         service: Option<&ServiceKey>,
@@ -135,12 +135,12 @@ impl Clients {
     ) -> Vec<DisconnectReport> {
         let question = PeerQuery::Departed {
             at_ms,
-            service: service.map(NamedService::from_key),
+            service: service.map(QueriedService::from_key),
             ip: ip.to_owned(),
         };
-        let mut all = self.departures.find_near_time(at_ms, service, ip);
+        let mut all = self.recent_disconnects.find_closed_around(at_ms, service, ip);
         all.extend(
-            self.others
+            self.peers
                 .query_connected::<Vec<DisconnectReport>>(&question)
                 .await
                 .into_iter()

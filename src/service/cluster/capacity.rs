@@ -6,9 +6,9 @@ use std::sync::atomic::Ordering::Relaxed;
 use super::notices::Notice;
 use engine::capacity::{Capacity, LimitUsage, WatchKind};
 use engine::discovery::{Discovery, OVERSIZED_LIST_BYTES};
-use engine::metrics::{Grpc, Page, names, process};
+use engine::metrics::{GrpcMetrics, MetricsWriter, names, process};
 
-/// Reads the usage of each limit from the component that enforces it.
+/// Reads the usage of each capacity limit from the component that enforces it.
 #[derive(Debug)]
 pub struct CapacityGauges {
     /// The capacity limits of this node.
@@ -16,11 +16,11 @@ pub struct CapacityGauges {
     /// Stores instances and rendered responses.
     pub discovery: Arc<Discovery>,
     /// Counts connections.
-    pub grpc: Arc<Grpc>,
+    pub grpc: Arc<GrpcMetrics>,
 }
 
 impl CapacityGauges {
-    /// The current usage of each limit.
+    /// The current usage of each capacity limit.
     pub fn usage(&self) -> Vec<LimitUsage> {
         let (capacity, figures) = (&self.capacity, self.discovery.stats());
         let usage = process::usage().filter(|_| capacity.memory_bytes() > 0);
@@ -38,7 +38,8 @@ impl CapacityGauges {
             .saturating_sub(self.grpc.peers.load(Relaxed));
         let kinds = [WatchKind::Configs, WatchKind::Services];
         let watch_bytes: usize = kinds.map(|kind| capacity.watch_bytes(kind)).iter().sum();
-        // The shared budget counts as full as soon as either config listeners or service subscriptions are rejected.
+        // Config listeners and service subscriptions share one limit. Report it as full as soon as either
+        // kind is rejected.
         let [for_configs, for_services] = kinds.map(|kind| capacity.watch_bytes_left(kind));
         let registry_bytes = figures.registry_bytes;
         let shares = [
@@ -50,7 +51,7 @@ impl CapacityGauges {
             LimitUsage::new(
                 LimitUsage::REGISTRY,
                 registry_bytes,
-                registry_bytes + figures.room_bytes,
+                registry_bytes + figures.remaining_bytes,
             ),
             LimitUsage::new(
                 LimitUsage::LISTENERS,
@@ -59,17 +60,17 @@ impl CapacityGauges {
             ),
             LimitUsage::new(
                 LimitUsage::RESPONSE_CACHE,
-                figures.answer_bytes,
+                figures.response_cache_bytes,
                 capacity.response_cache_bytes_max(),
             ),
         ];
         memory.into_iter().chain(shares).collect()
     }
 
-    /// A notice for each service whose list is too large for some SDKs, or nearly so.
+    /// A notice for each service whose instance list is too large for some SDKs, or nearly so.
     pub(super) fn oversized_services(&self) -> impl Iterator<Item = Notice> {
         self.discovery.oversized_services().into_iter().map(|(service, _)| Notice {
-            sentence: format!(
+            message: format!(
                 "the instance list of service {} in namespace {} is larger than {} MiB, and some SDKs accept only 4 \
                  MiB: see docs/operations/large-services.md",
                 service.grouped_name(),
@@ -77,13 +78,13 @@ impl CapacityGauges {
                 OVERSIZED_LIST_BYTES >> 20
             ),
             is_problem: false,
-            is_of_node: false,
+            is_node_specific: false,
         })
     }
 
     /// Adds the capacity metrics to the metrics page.
-    pub(super) fn render_metrics(&self, page: &mut Page) {
-        page.header(&names::NAMING_WIDE_LIST);
+    pub(super) fn render_metrics(&self, page: &mut MetricsWriter) {
+        page.add_header(&names::NAMING_WIDE_LIST);
         for (service, bytes) in self.discovery.oversized_services() {
             let namespace = service.namespace_id();
             let labels = [
@@ -93,7 +94,7 @@ impl CapacityGauges {
             page.add_integer(&names::NAMING_WIDE_LIST, &labels, bytes as u64);
         }
         for share in self.usage() {
-            page.add_number(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
+            page.add_float(&names::CAPACITY_USED, &[("of", &share.of)], share.fraction_used());
         }
     }
 }

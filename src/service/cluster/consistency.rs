@@ -23,16 +23,16 @@ use raft::{Checksum, Index, Member, NodeId};
 use serde::{Deserialize, Serialize};
 use tokio::task::JoinSet;
 
-use self::clocks::{ClockSkewTracker, Offset};
-use self::comparison::{Comparison, MemberDigests, add_conflict};
+use self::clocks::{ClockOffset, ClockSkewTracker};
+use self::comparison::{StateComparison, MemberDigests, add_log_conflict};
 use super::Cluster;
 use super::replica::ReplicaMonitor;
 use crate::service::base::wall_clock::{ClockReading, WallClock};
 use crate::service::peer_queries::PeerQuery;
-use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestPoint};
+use domain::state::{CHECKPOINT_INTERVAL, DIGEST_DEFINITION, Digest, DigestAtIndex};
 use engine::clock;
 use engine::cluster::{Call, CallReply, Credentials, Divergence, ExpectedPeer, PeerClient, ReplicaState};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Interval between two state comparison rounds.
 const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
@@ -40,10 +40,11 @@ const COMPARISON_INTERVAL: Duration = Duration::from_secs(1);
 /// Timeout for connecting to a member, and separately for its response.
 const QUERY_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Maximum number of log indexes in a query. Additional ones are ignored.
+/// Maximum number of log indexes in a state digest query. Additional ones are ignored.
 const QUERIED_INDEXES_MAX: usize = 128;
 
-/// Number of checkpoints in a query. Each is twice as far back as the previous one.
+/// Number of older log indexes (checkpoints) in a state digest query. Each is twice as far back as the
+/// previous one.
 const QUERIED_CHECKPOINTS: u32 = 10;
 
 /// Result of the last state comparison with the other members.
@@ -65,7 +66,7 @@ impl ConsistencyCheck {
 #[derive(Clone, Debug, Default)]
 struct ComparisonResult {
     divergences: Vec<Divergence>,
-    /// Number of members that differ from this node.
+    /// Number of members whose state differs from that of this node.
     differing: usize,
     /// Time of the last comparison with another node, as Unix time in milliseconds; 0 if there was none.
     compared_ms: i64,
@@ -73,8 +74,8 @@ struct ComparisonResult {
     warnings: Vec<String>,
 }
 
-/// Response of a node: digests of its state after the requested entries, and after its latest one. A point consists of
-/// the index, the checksum of the entry, and the digest in hex.
+/// Response of a node: digests of its state after the requested entries, and after its latest one. Each item
+/// consists of the index, the checksum of the entry, and the digest in hex.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub(in crate::service) struct StateDigests {
     definition: u32,
@@ -90,24 +91,24 @@ pub(in crate::service) struct StateDigests {
     state: Option<String>,
 }
 
-/// Response of a member.
+/// A member's response to a state digest query.
 struct MemberResponse {
     digests: MemberDigests,
     /// The member's clock compared with that of this node.
-    clock: Option<Offset>,
+    clock: Option<ClockOffset>,
     /// The member's clock, and when it was read. `None` from versions before 0.4.
     reading: Option<ClockReading>,
-    company: Option<u64>,
+    external_auth_fingerprint: Option<u64>,
     state: Option<String>,
 }
 
-/// Connections to members, reused in each round.
+/// Connections to members, reused in each state comparison round.
 type MemberConnections = BTreeMap<NodeId, (Member, PeerClient)>;
 
 impl Cluster {
-    /// Compares this node with the others; never returns.
+    /// Periodically compares this node's state digests with those of its peers. Never returns.
     pub async fn compare_states(&self) {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         let mut lines = MemberConnections::new();
         let mut stood = BTreeSet::new();
         let (mut clocks, mut replica) = (ClockSkewTracker::default(), ReplicaMonitor::default());
@@ -117,20 +118,22 @@ impl Cluster {
             let (here, members) = (&status.identity, &status.raft.configuration);
             let at = self.indexes_to_query(&stood);
             let others = members.members.values().filter(|member| member.id != here.id);
-            let answers = query_all_members(&self.others.credentials, others, &mut lines, &at).await;
+            let responses = query_all_members(&self.peers.credentials, others, &mut lines, &at).await;
             clocks.record_round(
-                answers
+                responses
                     .iter()
-                    .filter_map(|(node, answer)| Some((*node, answer.clock?))),
+                    .filter_map(|(node, response)| Some((*node, response.clock?))),
             );
-            self.update_replica_state(&mut replica, best_peer(&answers, status.raft.leader));
+            self.update_replica_state(&mut replica, most_up_to_date_peer(&responses, status.raft.leader));
             self.clock().record(
-                answers
+                responses
                     .iter()
-                    .filter_map(|(node, answer)| Some((*node, answer.reading?))),
+                    .filter_map(|(node, response)| Some((*node, response.reading?))),
             );
-            let settings = self.role_mapping_warnings(&answers);
-            let digests = answers.into_iter().map(|(node, answer)| (node, answer.digests));
+            let settings = self.role_mapping_warnings(&responses);
+            let digests = responses
+                .into_iter()
+                .map(|(node, response)| (node, response.digests));
             let mut digests: BTreeMap<NodeId, MemberDigests> = digests.collect();
             stood = digests
                 .values()
@@ -140,10 +143,10 @@ impl Cluster {
                 .values()
                 .flat_map(|member| member.points.keys().copied())
                 .collect();
-            let own = places.iter().filter_map(|index| self.state.digest_point(*index));
+            let own = places.iter().filter_map(|index| self.state.digest_at_index(*index));
             let own = MemberDigests {
                 boot: here.boot,
-                definition: DIGEST_DEFINITION,
+                digest_version: DIGEST_DEFINITION,
                 points: own.map(|point| (point.index, point)).collect(),
             };
             digests.insert(here.id, own);
@@ -153,7 +156,7 @@ impl Cluster {
             if let Some(conflict) = status.raft.conflict {
                 let leader = digests.get(&conflict.leader);
                 let applied = leader.and_then(|member| member.points.keys().next_back().copied());
-                add_conflict(&mut divergences, here.id, conflict, applied);
+                add_log_conflict(&mut divergences, here.id, conflict, applied);
                 differing.insert(conflict.leader);
             }
             let found = ComparisonResult {
@@ -161,7 +164,7 @@ impl Cluster {
                 differing: differing.len(),
                 compared_ms: match compared {
                     true => clock::wall_ms(),
-                    false => self.agreement.result.load().compared_ms,
+                    false => self.consistency.result.load().compared_ms,
                 },
                 warnings: if status.leads() {
                     [clocks.warnings(here.id), settings].concat()
@@ -174,8 +177,8 @@ impl Cluster {
     }
 
     fn store_comparison(&self, found: &ComparisonResult) {
-        let before = self.agreement.result.swap(Arc::new(found.clone()));
-        log_changes(&before.divergences, &found.divergences);
+        let before = self.consistency.result.swap(Arc::new(found.clone()));
+        log_divergence_changes(&before.divergences, &found.divergences);
         if before.warnings.is_empty() {
             for warning in &found.warnings {
                 tracing::warn!("{warning}");
@@ -185,27 +188,31 @@ impl Cluster {
 
     /// The wall clock of this node, as checked against those of the members.
     pub fn clock(&self) -> &Arc<WallClock> {
-        &self.agreement.clock
+        &self.consistency.clock
     }
 
     /// Members whose state differs from that of others.
     pub fn divergences(&self) -> Vec<Divergence> {
-        self.agreement.result.load().divergences.clone()
+        self.consistency.result.load().divergences.clone()
     }
 
-    /// Warnings for operators: damage on this node and, if it is the leader, members whose clocks or settings differ
-    /// from its own.
+    /// Warnings for operators: corrupt files on this node and, if it is the leader, members whose clocks or
+    /// settings differ from its own.
     pub fn member_warnings(&self) -> Vec<String> {
-        let warnings = self.agreement.result.load().warnings.clone();
-        warnings.into_iter().chain(self.damage_warning()).collect()
+        let warnings = self.consistency.result.load().warnings.clone();
+        warnings.into_iter().chain(self.corruption_warning()).collect()
     }
 
     /// A warning for each member that maps external accounts to different roles. A login on that member would overwrite
     /// the roles stored by a login on this node.
-    fn role_mapping_warnings(&self, answers: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
+    fn role_mapping_warnings(&self, responses: &BTreeMap<NodeId, MemberResponse>) -> Vec<String> {
         let here = self.node.external_auth_fingerprint();
-        let differ = |answer: &MemberResponse| answer.company.is_some_and(|there| there != here);
-        let others = answers.iter().filter(|(_, answer)| differ(answer));
+        let differ = |response: &MemberResponse| {
+            response
+                .external_auth_fingerprint
+                .is_some_and(|there| there != here)
+        };
+        let others = responses.iter().filter(|(_, response)| differ(response));
         let sentence = |(id, _): (&NodeId, &MemberResponse)| {
             format!(
                 "node {} has different SSO or LDAP settings (accounts or roles) than node {}: set the same \
@@ -220,7 +227,7 @@ impl Cluster {
     /// Returns the divergence if this node differs from a majority of the members.
     pub(in crate::service) fn differs_from_majority(&self) -> Option<Divergence> {
         let here = self.log.consensus().status().identity.id;
-        let found = self.agreement.result.load();
+        let found = self.consistency.result.load();
         found
             .divergences
             .iter()
@@ -228,13 +235,13 @@ impl Cluster {
             .cloned()
     }
 
-    /// Digests of the state after these entries, where still available, and of the current state.
+    /// Digests of the state after these log entries, where still available, and of the current state.
     pub(in crate::service) fn digests_at_indexes(&self, at: &[u64]) -> StateDigests {
         let asked = at
             .iter()
             .take(QUERIED_INDEXES_MAX)
-            .filter_map(|index| self.state.digest_point(Index(*index)));
-        let points = asked.chain(self.state.newest_digest_point());
+            .filter_map(|index| self.state.digest_at_index(Index(*index)));
+        let points = asked.chain(self.state.newest_digest());
         StateDigests {
             definition: DIGEST_DEFINITION,
             points: points
@@ -246,15 +253,15 @@ impl Cluster {
         }
     }
 
-    pub(in crate::service) fn render_consistency_metrics(&self, page: &mut Page) {
-        let found = self.agreement.result.load();
+    pub(in crate::service) fn render_consistency_metrics(&self, page: &mut MetricsWriter) {
+        let found = self.consistency.result.load();
         page.add_integer(&names::STATE_DIFFERS, &[], found.differing as u64);
-        page.add_number(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
+        page.add_float(&names::STATE_COMPARED, &[], found.compared_ms as f64 / 1e3);
     }
 
-    /// The log indexes to query.
+    /// The log indexes for which peers are asked for their state digests.
     fn indexes_to_query(&self, stood: &BTreeSet<Index>) -> Vec<u64> {
-        let Some(newest) = self.state.newest_digest_point() else {
+        let Some(newest) = self.state.newest_digest() else {
             return Vec::new();
         };
         let mark = newest.index.0 / CHECKPOINT_INTERVAL;
@@ -272,12 +279,16 @@ impl Cluster {
 
 /// The up-to-date peer with the highest applied index. A peer that runs an older version counts as up to date if it is
 /// the leader.
-fn best_peer(answers: &BTreeMap<NodeId, MemberResponse>, leader: Option<NodeId>) -> Option<(NodeId, Index)> {
-    let current = answers.iter().filter(|(id, answer)| match &answer.state {
+fn most_up_to_date_peer(
+    responses: &BTreeMap<NodeId, MemberResponse>,
+    leader: Option<NodeId>,
+) -> Option<(NodeId, Index)> {
+    let current = responses.iter().filter(|(id, response)| match &response.state {
         Some(state) => state == ReplicaState::Current.as_str(),
         None => leader == Some(**id),
     });
-    let applied = current.filter_map(|(id, answer)| Some((*id, *answer.digests.points.keys().next_back()?)));
+    let applied =
+        current.filter_map(|(id, response)| Some((*id, *response.digests.points.keys().next_back()?)));
     applied.max_by_key(|(_, index)| *index)
 }
 
@@ -304,17 +315,17 @@ async fn query_all_members(
             (member, query_member(line, question).await)
         });
     }
-    let mut answers = BTreeMap::new();
+    let mut responses = BTreeMap::new();
     while let Some(asked) = asking.join_next().await {
         // A task that panicked counts as no response.
-        if let Ok((member, Some((line, answer)))) = asked {
-            if let Some(answer) = answer {
-                answers.insert(member.id, answer);
+        if let Ok((member, Some((line, response)))) = asked {
+            if let Some(response) = response {
+                responses.insert(member.id, response);
             }
             lines.insert(member.id, (member, line));
         }
     }
-    answers
+    responses
 }
 
 async fn connect(credentials: &Credentials, member: &Member) -> Option<PeerClient> {
@@ -338,35 +349,35 @@ async fn query_member(
 ) -> Option<(PeerClient, Option<MemberResponse>)> {
     let mut line = line?;
     let asked = clock::wall_ms();
-    let answer = match line.call(&Call::Ask(question), QUERY_TIMEOUT).await.ok()? {
-        CallReply::Answer(answer) => serde_json::from_slice::<StateDigests>(&answer).ok(),
+    let response = match line.call(&Call::Query(question), QUERY_TIMEOUT).await.ok()? {
+        CallReply::Answer(response) => serde_json::from_slice::<StateDigests>(&response).ok(),
         _ => None,
     };
     let answered = clock::wall_ms();
     let boot = line.server_identity().identity.boot;
-    let answer = answer.map(|answer| {
-        let points = answer.points.iter().filter_map(parse_digest_point);
+    let response = response.map(|response| {
+        let points = response.points.iter().filter_map(parse_digest_point);
         let digests = MemberDigests {
             boot,
-            definition: answer.definition,
+            digest_version: response.definition,
             points: points.map(|point| (point.index, point)).collect(),
         };
         MemberResponse {
             digests,
-            clock: Offset::measure(answer.wall_ms, asked, answered),
-            reading: (answer.wall_ms > 0).then(|| ClockReading {
-                wall_ms: answer.wall_ms,
+            clock: ClockOffset::measure(response.wall_ms, asked, answered),
+            reading: (response.wall_ms > 0).then(|| ClockReading {
+                wall_ms: response.wall_ms,
                 at: clock::now(),
             }),
-            company: answer.company,
-            state: answer.state,
+            external_auth_fingerprint: response.company,
+            state: response.state,
         }
     });
-    Some((line, answer))
+    Some((line, response))
 }
 
-fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestPoint> {
-    Some(DigestPoint {
+fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<DigestAtIndex> {
+    Some(DigestAtIndex {
         index: Index(*index),
         log: Checksum(*log),
         state: Digest(u128::from_str_radix(state, 16).ok()?),
@@ -374,7 +385,7 @@ fn parse_digest_point((index, log, state): &(u64, u32, String)) -> Option<Digest
 }
 
 /// Logs new divergences, and when all of them are resolved.
-fn log_changes(before: &[Divergence], now: &[Divergence]) {
+fn log_divergence_changes(before: &[Divergence], now: &[Divergence]) {
     let among = |all: &[Divergence], one: &Divergence| {
         all.iter().any(|other| {
             (other.node, other.from_majority, &other.from) == (one.node, one.from_majority, &one.from)
@@ -384,7 +395,7 @@ fn log_changes(before: &[Divergence], now: &[Divergence]) {
         tracing::error!("{found}");
     }
     if !before.is_empty() && now.is_empty() {
-        tracing::info!("the data of all members is consistent again, as far as it can be compared");
+        tracing::info!("all members that could be compared have consistent data again");
     }
 }
 
@@ -394,20 +405,20 @@ mod tests {
 
     #[test]
     fn digest_point_round_trips() {
-        let point = DigestPoint {
+        let point = DigestAtIndex {
             index: Index(u64::MAX),
             log: Checksum(7),
             state: Digest(u128::MAX - 1),
         };
         let sent = (point.index.0, point.log.0, format!("{:x}", point.state.0));
-        let answer = StateDigests {
+        let response = StateDigests {
             definition: 1,
             points: vec![sent],
             wall_ms: 1,
             company: Some(2),
             state: None,
         };
-        let bytes = serde_json::to_vec(&answer).expect("JSON");
+        let bytes = serde_json::to_vec(&response).expect("JSON");
         let back: StateDigests = serde_json::from_slice(&bytes).expect("reads");
         assert_eq!(
             back.points

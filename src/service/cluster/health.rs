@@ -37,9 +37,9 @@ impl Cluster {
     /// Checks that this node needs no attention from an operator.
     ///
     /// # Errors
-    /// A message for operators that describes the problem.
-    pub fn health(&self) -> Result<(), String> {
-        self.check_data()?;
+    /// The node is unhealthy; the message describes the problem.
+    pub fn check_health(&self) -> Result<(), String> {
+        self.check_data_health()?;
         let status = self.log.consensus().status();
         if status.space != DiskSpaceLevel::Ample {
             return Err(
@@ -56,9 +56,9 @@ impl Cluster {
     /// simultaneously, so they are ignored.
     ///
     /// # Errors
-    /// As [`Cluster::health`].
-    pub fn readiness(&self) -> Result<(), String> {
-        self.check_data()?;
+    /// Same as [`Cluster::check_health`].
+    pub fn check_readiness(&self) -> Result<(), String> {
+        self.check_data_health()?;
         // A rollout must stop at a node that cannot reach its peers. Otherwise the cluster would lose quorum.
         self.check_caught_up()
     }
@@ -72,7 +72,7 @@ impl Cluster {
     }
 
     /// Checks that the data of this node is not known to be wrong or stale.
-    fn check_data(&self) -> Result<(), String> {
+    fn check_data_health(&self) -> Result<(), String> {
         let status = self.log.consensus().status();
         if let Some(reason) = &status.failure {
             return Err(format!(
@@ -133,8 +133,8 @@ impl Cluster {
     }
 
     /// The highest ID that a config or a history row can currently have, and the ID of this node.
-    pub fn newest_id(&self) -> (u64, u64) {
+    pub fn max_config_id(&self) -> (u64, u64) {
         let node = self.log.consensus().status().identity.id.0;
-        (domain::state::first_id(self.log.consensus().applied()), node)
+        (domain::state::first_id_for_log_index(self.log.consensus().applied()), node)
     }
 }

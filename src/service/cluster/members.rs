@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use super::Cluster;
 use super::outages::MemberOutage;
 use crate::service::peer_queries::{PeerQuery, call_member};
-use engine::capacity::{LimitUsage, lost_node_notice};
+use engine::capacity::{LimitUsage, failover_capacity_notice};
 use engine::clock;
 use engine::cluster::{Call, CallReply};
 use engine::error::{Error, Result};
@@ -39,7 +39,8 @@ pub struct MemberState {
     pub version: String,
     /// Raft role of the member.
     pub role: MemberRole,
-    /// Whether its state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions before 0.5 do not report it.
+    /// Whether the member's state is up to date: `starting`, `current`, `lagging` or `isolated`. Versions
+    /// before 0.5 do not report it.
     pub replica_state: Option<String>,
     /// Term of the member.
     pub term: u64,
@@ -47,13 +48,13 @@ pub struct MemberState {
     pub committed: u64,
     /// Last applied index.
     pub applied: u64,
-    /// Highest feature level that its version supports.
+    /// Highest feature level that the member's version supports.
     pub feature_level: u32,
     /// Free space on the data volume, in bytes.
     pub free_bytes: u64,
-    /// State of the free space.
+    /// Whether the member has enough free disk space to accept writes.
     pub space: MemberDiskStatus,
-    /// Size of the tables, in bytes.
+    /// Size of the LSM tables on disk, in bytes.
     pub stored_bytes: u64,
     /// Resident memory of the process, in bytes.
     pub memory_bytes: u64,
@@ -67,7 +68,7 @@ pub struct MemberState {
     pub notices: Vec<String>,
     /// State of the data directory. Versions before 0.4 do not report it.
     pub folder: Option<DataDirState>,
-    /// Usage of each limit. Versions before 0.4 do not report it.
+    /// Usage of each capacity limit. Versions before 0.4 do not report it.
     pub shares: Vec<LimitUsage>,
     /// Periods during which the querying node had no connection to this member, oldest first. Filled in by the querying
     /// node.
@@ -117,11 +118,12 @@ pub enum MemberDiskStatus {
 pub struct DataDirState {
     /// True if the member counts toward the quorum, and is not far behind the leader.
     pub counts: bool,
-    /// A message for each damaged file.
+    /// A message for each corrupt file.
     pub damage: Vec<String>,
-    /// See [`storage::WriterMetrics::excess_bytes`].
+    /// While disk space is low: bytes of data that must be deleted, because compaction alone frees too
+    /// little.
     pub excess_bytes: u64,
-    /// See [`storage::WriterMetrics::excess_index`].
+    /// The last log index that `excess_bytes` takes into account; 0 until it is known.
     pub excess_index: u64,
 }
 
@@ -129,12 +131,12 @@ impl Cluster {
     /// All members, sorted by ID.
     pub async fn members(&self) -> Vec<MemberState> {
         let mut members = vec![self.local_member_state()];
-        for (member, state) in self.others.query::<MemberState>(&PeerQuery::Member {}).await {
+        for (member, state) in self.peers.query::<MemberState>(&PeerQuery::Member {}).await {
             members.push(MemberState {
                 is_reachable: state.is_some(),
                 id: member.id.0,
                 address: member.address,
-                silences: self.silences.for_member(member.id.0),
+                silences: self.outages.for_member(member.id.0),
                 ..state.unwrap_or_default()
             });
         }
@@ -142,7 +144,7 @@ impl Cluster {
             .iter()
             .map(|member| (member.id, &*member.shares))
             .collect();
-        let notice = lost_node_notice(&shares);
+        let notice = failover_capacity_notice(&shares);
         members[0].notices.extend(notice);
         members.sort_by_key(|member| member.id);
         members
@@ -173,11 +175,11 @@ impl Cluster {
             applied: self.log.consensus().applied().0,
             feature_level: self.node.feature_level,
             free_bytes: self.node.writer.free_bytes.load(Relaxed),
-            space: to_member_space(status.space),
+            space: to_disk_status(status.space),
             stored_bytes: self.state.stored_bytes(),
             memory_bytes: process::usage().map_or(0, |usage| usage.memory_bytes),
             clients: self.clients.count(),
-            load: process::machine_load().load_share,
+            load: process::machine_load().load_ratio,
             uptime_s: self.node.started.elapsed().as_secs(),
             notices: self
                 .notices
@@ -200,17 +202,17 @@ impl Cluster {
             && !self.readiness.is_lagging();
         DataDirState {
             counts: is_sound && is_current && status.space == DiskSpaceLevel::Ample,
-            damage: self.state.verifier().latest_report().corruption_messages(),
+            damage: self.state.table_verifier().latest_report().corruption_messages(),
             excess_index: self.node.writer.excess_index.load(Acquire),
             excess_bytes: self.node.writer.excess_bytes.load(Relaxed),
         }
     }
 
-    /// For operators: the damaged files of this node, and what happens next.
-    pub(super) fn damage_warning(&self) -> Option<String> {
+    /// A warning that lists the corrupt files of this node and explains how they can be repaired.
+    pub(super) fn corruption_warning(&self) -> Option<String> {
         let damage = Some(
             self.state
-                .verifier()
+                .table_verifier()
                 .latest_report()
                 .corruption_messages()
                 .join("; "),
@@ -221,10 +223,10 @@ impl Cluster {
                 "export the configs, then stop the node and run `rnacos recover accept-loss`, which reports what is \
                  lost, or restore a backup"
             }
-            2 => "add a third node, or replace this one",
+            2 => "add a third node so that this node can repair itself, or replace this node",
             _ => {
-                "it repairs itself once the other members form a healthy majority and its volume has free space for \
-                 three times the size of its tables"
+                "the node repairs itself once the other members form a healthy majority and its volume has \
+                 free space for three times the size of its tables"
             }
         };
         Some(format!(
@@ -243,7 +245,7 @@ impl Cluster {
             let removed = self.log.consensus().change(change).await;
             return removed
                 .map(drop)
-                .map_err(|refusal| Error::Unavailable(refusal.to_string()));
+                .map_err(|rejection| Error::Unavailable(rejection.to_string()));
         }
         self.call_leader(&Call::Change(change)).await
     }
@@ -251,7 +253,7 @@ impl Cluster {
     /// Transfers leadership to a member.
     ///
     /// # Errors
-    /// As [`Cluster::remove_member`].
+    /// Same as [`Cluster::remove_member`].
     pub async fn transfer_leadership(&self, id: u64) -> Result<()> {
         let to = Some(NodeId(id));
         if self.log.consensus().status().leads() {
@@ -260,7 +262,7 @@ impl Cluster {
                 .consensus()
                 .transfer(to, clock::now() + MEMBERSHIP_CHANGE_TIMEOUT)
                 .await;
-            return handed.map_err(|refusal| Error::Unavailable(refusal.to_string()));
+            return handed.map_err(|rejection| Error::Unavailable(rejection.to_string()));
         }
         self.call_leader(&Call::Transfer(to)).await
     }
@@ -273,9 +275,9 @@ impl Cluster {
             .and_then(|leader| status.raft.configuration.members.get(&leader));
         let leader: &Member =
             leader.ok_or_else(|| Error::Unavailable("the cluster has no leader".to_owned()))?;
-        match call_member(&self.others.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
+        match call_member(&self.peers.credentials, leader, call, MEMBERSHIP_CHANGE_TIMEOUT).await {
             Some(CallReply::Done(_)) => Ok(()),
-            Some(CallReply::Refused(refused)) => Err(Error::Invalid(refused.sentence)),
+            Some(CallReply::Refused(rejected)) => Err(Error::Invalid(rejected.sentence)),
             _ => Err(Error::Unavailable(
                 "the leader did not respond: check whether the change was applied".to_owned(),
             )),
@@ -283,7 +285,7 @@ impl Cluster {
     }
 }
 
-fn to_member_space(space: DiskSpaceLevel) -> MemberDiskStatus {
+fn to_disk_status(space: DiskSpaceLevel) -> MemberDiskStatus {
     match space {
         DiskSpaceLevel::Ample => MemberDiskStatus::Ample,
         DiskSpaceLevel::Low => MemberDiskStatus::Low,
@@ -296,12 +298,12 @@ mod tests {
     use super::*;
 
     #[test]
-    fn role_and_space_serialize_as_names_and_unknown_as_empty() {
+    fn role_and_disk_status_serialize_as_names_or_empty() {
         for (sent, shown) in [(["leader", "low"], ["leader", "low"]), (["", "new"], ["", ""])] {
             let sent = serde_json::json!({"role": sent[0], "space": sent[1]});
             let member: MemberState = serde_json::from_value(sent).expect("readable");
-            let answer = serde_json::to_value(member).expect("JSON");
-            assert_eq!([&answer["role"], &answer["space"]], [shown[0], shown[1]]);
+            let response = serde_json::to_value(member).expect("JSON");
+            assert_eq!([&response["role"], &response["space"]], [shown[0], shown[1]]);
         }
     }
 }

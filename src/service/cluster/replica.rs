@@ -3,16 +3,16 @@
 use raft::{DiskSpaceLevel, Index, NodeId};
 
 use super::Cluster;
-use crate::service::base::readiness::staleness::{Detector, Observation};
+use crate::service::base::readiness::staleness::{PeerObservation, StalenessDetector};
 use domain::seeded::{self, Bug};
 use engine::clock;
 use engine::cluster::ReplicaState;
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
-/// The detector, and the state that was logged last.
+/// Tracks the replica state: holds the staleness detector and the last logged state.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaMonitor {
-    detector: Detector,
+    detector: StalenessDetector,
     logged: Option<ReplicaState>,
 }
 
@@ -29,7 +29,7 @@ impl Cluster {
         }
         let (status, applied) = (self.log.consensus().status(), self.log.consensus().applied());
         let has_leader = status.raft.leader.is_some();
-        let seen = Observation {
+        let seen = PeerObservation {
             applied,
             has_leader,
             best_peer,
@@ -69,19 +69,19 @@ impl Cluster {
         let status = self.log.consensus().status();
         let raft = &status.raft;
         if raft.conflict.is_some() {
-            "its Raft log conflicts with the leader's log"
+            "the local Raft log conflicts with the leader's log"
         } else if status.space != DiskSpaceLevel::Ample {
-            "its data volume is low on space"
+            "the data volume is low on space"
         } else if raft.leader.is_none() {
-            "it cannot reach the leader"
+            "the node cannot reach the leader"
         } else if raft.durable < raft.last || raft.applied < raft.committed {
-            "its disk writes are stalled"
+            "local disk writes are stalled"
         } else {
-            "it receives no log entries from the leader, or is receiving a snapshot"
+            "the node receives no log entries from the leader, or is receiving a snapshot"
         }
     }
 
-    pub(in crate::service) fn render_replica_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_replica_metrics(&self, page: &mut MetricsWriter) {
         let present = self.readiness.state();
         for state in ReplicaState::ALL {
             page.add_integer(

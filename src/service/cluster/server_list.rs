@@ -16,22 +16,21 @@ use crate::service::peer_queries::PeerQuery;
 use engine::clock;
 use engine::error::{Error, Result};
 
-/// Interval at which this node checks whether a query is due.
+/// Interval at which this node checks whether to query its peers for their client-facing addresses.
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// Query interval while nothing changes. A node may have restarted with a new address too quickly for the restart to be
-/// noticed.
+/// Interval at which peers are queried for their addresses while the cluster is stable. A node may have
+/// restarted with a new address too quickly for the restart to be noticed.
 const QUERY_INTERVAL: Duration = Duration::from_secs(30);
-/// A member that has just connected may still be starting. The query is retried for this long until the member
-/// responds.
+/// How long the address query is retried for a newly connected member, which may still be starting.
 const RETRY_PERIOD: Duration = Duration::from_secs(5);
 
 /// The client-facing addresses known to this node.
 #[derive(Debug)]
 pub struct ServerList {
-    /// `host:port` of this node; `None` if it has none, and then serves no list.
-    own: Option<String>,
+    /// `host:port` of this node; `None` if it is not configured, in which case no server list is served.
+    local_address: Option<String>,
     /// Addresses of the other members, at most one per member.
-    others: Mutex<Vec<ClientAddress>>,
+    peer_addresses: Mutex<Vec<ClientAddress>>,
 }
 
 /// The client-facing address that a member has reported.
@@ -41,7 +40,7 @@ pub(in crate::service) struct ClientAddress {
     node: u64,
     /// Incarnation of the member. Needed because a new node may reuse the ID of a removed one.
     incarnation: u64,
-    /// `None` if the member has no client-facing address.
+    /// The member's client-facing `host:port`; `None` if it has none.
     address: Option<String>,
 }
 
@@ -52,20 +51,20 @@ impl ClientAddress {
 }
 
 impl ServerList {
-    /// `own` is the address of this node from the settings.
-    pub fn new(own: Option<String>) -> ServerList {
+    /// Creates the server list. `local_address` is the configured client-facing address of this node.
+    pub fn new(local_address: Option<String>) -> ServerList {
         ServerList {
-            own,
-            others: Mutex::default(),
+            local_address,
+            peer_addresses: Mutex::default(),
         }
     }
 
-    /// Merges the response of a member. Its own address replaces the known one; addresses of other members only fill
-    /// gaps.
-    fn merge_response(&self, from: &Member, answer: Vec<ClientAddress>, others: &[Member]) {
+    /// Merges the addresses that a member has reported. Its own address replaces the known one; addresses of
+    /// other members only fill gaps.
+    fn merge_response(&self, from: &Member, response: Vec<ClientAddress>, others: &[Member]) {
         let mut known = self.lock_peer_addresses();
         known.retain(|old| others.iter().any(|member| old.belongs_to_member(member)));
-        for new in answer {
+        for new in response {
             let Some(member) = others.iter().find(|member| new.belongs_to_member(member)) else {
                 continue;
             };
@@ -79,7 +78,7 @@ impl ServerList {
 
     /// A poisoned lock is ignored: no code can panic while it is held.
     fn lock_peer_addresses(&self) -> MutexGuard<'_, Vec<ClientAddress>> {
-        self.others.lock().unwrap_or_else(PoisonError::into_inner)
+        self.peer_addresses.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
@@ -90,7 +89,7 @@ impl Cluster {
     /// # Errors
     /// The addresses of a majority are not known. SDKs then keep their list.
     pub fn server_list(&self) -> Result<Option<Vec<String>>> {
-        if self.server_list.own.is_none() {
+        if self.server_list.local_address.is_none() {
             return Ok(None);
         }
         let (known, status) = (self.client_addresses(), self.log.consensus().status());
@@ -112,21 +111,21 @@ impl Cluster {
         Ok(Some(addresses))
     }
 
-    /// The address of this node, and those that it knows of others.
+    /// The client-facing addresses of this node and of the peers whose address is known.
     pub(in crate::service) fn client_addresses(&self) -> Vec<ClientAddress> {
         let status = self.log.consensus().status();
         let mut known = self.server_list.lock_peer_addresses().clone();
         known.push(ClientAddress {
             node: status.identity.id.0,
             incarnation: status.identity.incarnation.0,
-            address: self.server_list.own.clone(),
+            address: self.server_list.local_address.clone(),
         });
         known
     }
 
     /// Queries members for their addresses when they connect, and periodically. Runs until its task is cancelled.
     pub async fn poll_client_addresses(&self) {
-        if self.server_list.own.is_none() {
+        if self.server_list.local_address.is_none() {
             return;
         }
         let (mut connected, mut waited_for) = (BTreeSet::new(), BTreeSet::new());
@@ -138,7 +137,7 @@ impl Cluster {
                 .filter(|member| member.id != status.identity.id)
                 .cloned()
                 .collect();
-            let mut living = self.others.connected_member_ids();
+            let mut living = self.peers.connected_member_ids();
             living.retain(|id| others.iter().any(|member| member.id.0 == *id));
             let now = clock::now();
             if living != connected {
@@ -151,14 +150,14 @@ impl Cluster {
             }
             if !waited_for.is_empty() {
                 let is_asked = |member: &Member| waited_for.contains(&member.id.0);
-                let answers = self
-                    .others
+                let responses = self
+                    .peers
                     .query_selected(&PeerQuery::ClientAddresses {}, is_asked)
                     .await;
-                for (member, answer) in answers {
-                    if let Some(answer) = answer {
+                for (member, response) in responses {
+                    if let Some(response) = response {
                         waited_for.remove(&member.id.0);
-                        self.server_list.merge_response(&member, answer, &others);
+                        self.server_list.merge_response(&member, response, &others);
                     }
                 }
             }

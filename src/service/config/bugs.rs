@@ -1,9 +1,9 @@
-//! Deliberate bugs for requests about configs, like those in `service/base/bugs.rs`.
+//! Fault injection for tests: deliberate bugs in config requests. See `service/base/bugs.rs`.
 
 use std::borrow::Cow;
 
 use super::listen::{ConfigStateSource, ListenedConfig};
-use super::request::NewConfig;
+use super::request::PublishRequest;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{Bug, is_enabled};
@@ -12,10 +12,10 @@ use engine::push::ConfigWatcher;
 /// Length to which [`Bug::ContentChanged`] truncates content, in bytes.
 const TRUNCATED_CONTENT_BYTES: usize = 150_000;
 
-/// Changes a publish request that has been validated ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
+/// Fault injection: alters a validated publish request ([`Bug::CasIgnored`], [`Bug::GrayIsFormal`],
 /// [`Bug::ContentChanged`]).
 #[inline]
-pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
+pub(super) fn inject_publish_bug(new: &mut PublishRequest<'_>) {
     if is_enabled(Bug::CasIgnored) {
         new.cas_md5 = None;
     }
@@ -29,7 +29,7 @@ pub(super) fn inject_publish_bug(new: &mut NewConfig<'_>) {
     }
 }
 
-/// Changes the name of the config to be removed to one that does not exist ([`Bug::RemoveIgnored`]).
+/// Fault injection: redirects a removal to a config that does not exist ([`Bug::RemoveIgnored`]).
 #[inline]
 pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
     if is_enabled(Bug::RemoveIgnored) {
@@ -37,7 +37,8 @@ pub(super) fn inject_removal_bug(key: &mut ConfigKey) {
     }
 }
 
-/// Changes a listen request over gRPC as if the client had the current versions ([`Bug::ListenBlind`]).
+/// Fault injection: alters a gRPC listen request as if the client had the current versions
+/// ([`Bug::ListenBlind`]).
 #[inline]
 pub(super) fn inject_listen_bug(
     truth: &impl ConfigStateSource,
@@ -48,7 +49,7 @@ pub(super) fn inject_listen_bug(
         return;
     }
     for entry in entries {
-        let current = watcher.as_client(|client| truth.md5(&entry.key, client));
-        entry.seen = current.map_or(ClientConfigVersion::Nothing, ClientConfigVersion::Md5);
+        let current = watcher.with_client_properties(|client| truth.md5(&entry.key, client));
+        entry.seen = current.map_or(ClientConfigVersion::Absent, ClientConfigVersion::Md5);
     }
 }

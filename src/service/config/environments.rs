@@ -39,12 +39,12 @@ pub struct EnvironmentRow {
 }
 
 impl EnvironmentRow {
-    /// Compares the contents.
+    /// Compares the config's content across the namespaces.
     pub fn comparison(&self) -> ContentComparison {
         let empty = self.cells.iter().filter(|cell| cell.is_none()).count();
         if empty > self.unreadable.len() {
             ContentComparison::Missing
-        } else if self.differs() {
+        } else if self.has_different_content() {
             ContentComparison::Differs
         } else if empty > 0 {
             ContentComparison::Unknown
@@ -54,26 +54,27 @@ impl EnvironmentRow {
     }
 
     /// Whether the content differs between the namespaces that have the config.
-    pub fn differs(&self) -> bool {
+    pub fn has_different_content(&self) -> bool {
         let mut texts = self.cells.iter().flatten().map(|entry| entry.md5);
         let first = texts.next();
         texts.any(|md5| Some(md5) != first)
     }
 
     /// The config in the first namespace that has it.
-    pub fn first(&self) -> Option<&Arc<Entry>> {
+    pub fn first_config(&self) -> Option<&Arc<Entry>> {
         self.cells.iter().flatten().next()
     }
 }
 
-/// Filter for the comparison.
+/// Filter for the cross-namespace config comparison.
 #[derive(Clone, Debug)]
 pub struct EnvironmentFilter {
     /// Substring of the Data ID or the group.
     pub name: SearchPattern,
-    /// Include only configs with this result; `None` for all.
-    pub agreement: Option<ContentComparison>,
-    /// Whether a config that is missing from a namespace also counts as different if its remaining contents differ.
+    /// Include only configs with this comparison result; `None` for all.
+    pub comparison: Option<ContentComparison>,
+    /// Whether a config that is missing from a namespace also counts as different if its content differs
+    /// among the other namespaces.
     pub is_overlapping: bool,
     /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
@@ -92,13 +93,13 @@ pub struct EnvironmentComparison {
     pub missing: usize,
     /// Number of configs that differ or are missing.
     pub unequal: usize,
-    /// Number of configs that the client cannot compare.
+    /// Number of configs that cannot be compared because the client may not read them in some namespaces.
     pub unknown: usize,
 }
 
 impl Configs {
-    /// Compares all configs of some namespaces that match and that the client may see. This visits each of them, so it
-    /// must be called where blocking is allowed.
+    /// Compares all configs of some namespaces that match and that the client may see. This visits each of
+    /// them, so call it from a blocking thread.
     pub fn compare_environments(
         &self,
         namespaces: &[(NamespaceId, VisibilityFilter)],
@@ -126,7 +127,7 @@ impl Configs {
         for places in all.chunk_by(|(_, one), (_, other)| compare_by_name(one, other).is_eq()) {
             let row = build_environment_row(places, namespaces);
             let is = |one: ContentComparison| match one {
-                ContentComparison::Differs if wanted.is_overlapping => row.differs(),
+                ContentComparison::Differs if wanted.is_overlapping => row.has_different_content(),
                 ContentComparison::Unequal => matches!(
                     row.comparison(),
                     ContentComparison::Differs | ContentComparison::Missing
@@ -138,7 +139,7 @@ impl Configs {
             same += usize::from(is(ContentComparison::Same));
             differing += usize::from(is(ContentComparison::Differs));
             missing += usize::from(is(ContentComparison::Missing));
-            if wanted.agreement.is_none_or(is) {
+            if wanted.comparison.is_none_or(is) {
                 shown.push(row);
             }
         }

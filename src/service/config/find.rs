@@ -16,32 +16,32 @@ use engine::error::Result;
 /// Maximum length of the line that is shown for a match, in characters.
 const SNIPPET_LENGTH_MAX: usize = 160;
 
-/// Results are pruned when their number exceeds twice this threshold, or twice the number of results up to the
-/// requested page if that is larger.
+/// Lower bound for pruning search results. Results beyond the requested page are dropped once the list is
+/// twice as long as needed, and twice this long.
 const PRUNE_THRESHOLD_MIN: usize = 64;
 
 /// Search criteria. Empty strings match all configs.
 #[derive(Clone, Debug)]
-pub struct Search {
+pub struct ConfigSearchQuery {
     /// Substring of the Data ID, the group or the application.
     pub name: SearchPattern,
     /// Substring of the content.
     pub content: SearchPattern,
     /// Exact group name.
     pub group: String,
-    /// One of the tags.
+    /// A tag that the config must have.
     pub tag: String,
     /// Config types to include; empty for all.
     pub kinds: Vec<String>,
     /// Whether to exclude the configs that store MCP servers and agents.
     pub without_ai: bool,
     /// Order of the results.
-    pub order: Order,
+    pub order: SortOrder,
 }
 
 /// Order of search results.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub enum Order {
+pub enum SortOrder {
     /// Most recently changed first.
     #[default]
     Changed,
@@ -49,26 +49,26 @@ pub enum Order {
     Name,
 }
 
-impl Order {
+impl SortOrder {
     fn compare(self, one: &Entry, other: &Entry) -> Ordering {
         match self {
-            Order::Changed => (other.modified_ms, other.id).cmp(&(one.modified_ms, one.id)),
-            Order::Name => one.key.cmp(&other.key),
+            SortOrder::Changed => (other.modified_ms, other.id).cmp(&(one.modified_ms, one.id)),
+            SortOrder::Name => one.key.cmp(&other.key),
         }
     }
 }
 
 /// A search result.
 #[derive(Clone, Debug)]
-pub struct Hit {
-    /// The config.
+pub struct ConfigSearchHit {
+    /// The matching config.
     pub entry: Arc<Entry>,
     /// The user who made the last change.
     pub user: String,
     /// The first line that contains the search text.
     pub line: Option<Line>,
     /// Number of gray versions.
-    pub variants: usize,
+    pub gray_count: usize,
 }
 
 /// A line of content, or the part of a long line around a match.
@@ -79,7 +79,7 @@ pub struct Line {
     text: String,
 }
 
-impl Search {
+impl ConfigSearchQuery {
     fn matches(&self, entry: &Entry) -> bool {
         let key = &entry.key;
         let names = [key.data_id(), key.group(), &*entry.attributes.app_name];
@@ -93,18 +93,18 @@ impl Search {
 }
 
 impl Configs {
-    /// A page of the configs that match and that the client may see. This visits every config of the namespaces, so it
-    /// must be called where blocking is allowed.
+    /// A page of the configs that match and that the client may see. This visits every config of the
+    /// namespaces, so call it from a blocking thread.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn find_configs(
         &self,
         namespaces: &[NamespaceId],
-        search: &Search,
+        search: &ConfigSearchQuery,
         page: PageRequest,
         visible: &VisibilityFilter,
-    ) -> Result<Page<Hit>> {
+    ) -> Result<Page<ConfigSearchHit>> {
         let order = |one: &Arc<Entry>, other: &Arc<Entry>| search.order.compare(one, other);
         let wanted = page.offset().saturating_add(page.size);
         let (mut found, mut total) = (Vec::new(), 0);
@@ -128,17 +128,17 @@ impl Configs {
         }
         found.sort_unstable_by(order);
         let shown = found.into_iter().skip(page.offset()).take(page.size);
-        let hits: Result<Vec<Hit>> = shown
+        let hits: Result<Vec<ConfigSearchHit>> = shown
             .map(|entry| self.build_search_hit(entry, &search.content))
             .collect();
         Ok(Page::new(page, total, hits?))
     }
 
-    fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<Hit> {
+    fn build_search_hit(&self, entry: Arc<Entry>, looked_for: &SearchPattern) -> Result<ConfigSearchHit> {
         let detail = self.detail(&entry.key)?;
-        Ok(Hit {
+        Ok(ConfigSearchHit {
             line: first_matching_line(&entry.content, looked_for),
-            variants: self.state.gray_versions(&entry.key).as_slice().len(),
+            gray_count: self.state.gray_versions(&entry.key).as_slice().len(),
             entry,
             user: detail.map(|detail| detail.user).unwrap_or_default(),
         })

@@ -30,7 +30,7 @@ use tokio::time::Instant;
 
 use super::Configs;
 use super::RawConfigName;
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use domain::access::AccessDenied;
 use domain::config::{Client, ClientConfigVersion, SelectedVersion};
 use domain::model::{ConfigKey, Md5};
@@ -67,22 +67,23 @@ pub struct ListenRequest {
 /// A config that a client listens to.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListenedConfig {
-    /// The config.
+    /// Namespace, group and Data ID of the config.
     pub key: ConfigKey,
     /// The version that the client has.
     pub seen: ClientConfigVersion,
-    /// The client's spelling of the namespace.
+    /// The namespace ID as the client sent it.
     pub spelling: ClientNamespaceSpelling,
 }
 
-/// A client's spelling of a namespace. The client uses it as a cache key, so responses must echo it.
+/// The namespace ID exactly as a client sent it; the default namespace has several aliases. The client uses
+/// the ID as a cache key, so responses must echo it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ClientNamespaceSpelling {
     /// The client sent no namespace, which means the default one.
     Absent,
-    /// The client spells the namespace as the server does.
+    /// The client sent the canonical namespace ID.
     Same,
-    /// One of the other names of the default namespace.
+    /// The client sent an alias of the default namespace.
     Other(Box<str>),
 }
 
@@ -101,7 +102,7 @@ impl ListenedConfig {
         Ok(ListenedConfig { key, seen, spelling })
     }
 
-    /// The namespace in the client's spelling; `None` if it sent none.
+    /// The namespace ID as the client sent it; `None` if it sent none.
     pub fn namespace(&self) -> Option<&str> {
         match &self.spelling {
             ClientNamespaceSpelling::Absent => None,
@@ -111,7 +112,7 @@ impl ListenedConfig {
 }
 
 impl ClientNamespaceSpelling {
-    /// The namespace of this key in this spelling; empty if the client sent none.
+    /// The namespace ID of `key` as the client sent it; empty if the client sent none.
     pub fn as_sent<'a>(&'a self, key: &'a ConfigKey) -> &'a str {
         match self {
             ClientNamespaceSpelling::Absent => "",
@@ -132,7 +133,7 @@ impl Configs {
     ///
     /// # Cancel safety
     /// Dropping the future removes the client's watches.
-    pub async fn poll(
+    pub async fn long_poll(
         &self,
         listen: ListenRequest,
         hold: Option<Duration>,
@@ -148,7 +149,8 @@ impl Configs {
     }
 }
 
-/// The state that clients are compared with. There are two implementations: the server, and a scripted one for tests.
+/// The config state against which client MD5s are compared. There are two implementations: the server, and a
+/// scripted one for tests.
 pub(in crate::service) trait ConfigStateSource: Sync {
     /// MD5 of the version that this client currently sees on this node.
     fn md5(&self, key: &ConfigKey, client: &Client<'_>) -> Option<Md5>;
@@ -175,16 +177,16 @@ impl ConfigStateSource for Configs {
     }
 
     fn moment(&self) -> ReadPoint {
-        self.freshness.now()
+        self.read_index.read_point()
     }
 
     async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| self.log.consensus().read_index(ends);
-        self.freshness.wait_for_read_index(since, deadline, round).await
+        self.read_index.wait_for_read_index(since, deadline, round).await
     }
 }
 
-/// Compares the configs once, without registering the client.
+/// Compares the client's config MD5s with the current ones, without waiting for changes.
 async fn compare_once(
     truth: &impl ConfigStateSource,
     mut listen: ListenRequest,
@@ -200,7 +202,8 @@ async fn compare_once(
     Ok(take_entries(&mut listen, &differing.readable))
 }
 
-/// Registers the client, compares, and waits for changes. The order is explained at the top of this file.
+/// Registers the client as a listener, compares its config MD5s, and waits for changes. The order is
+/// explained at the top of this file.
 async fn wait_for_changes(
     truth: &impl ConfigStateSource,
     push: &Arc<ConfigPush>,
@@ -233,8 +236,8 @@ async fn wait_for_changes(
                 caught_up = truth.caught_up(asked, deadline) => caught_up?,
             }
             is_fresh = true;
-            // Changes that were applied in the meantime are included. Their pending notifications will then find no
-            // difference.
+            // Compare again to include changes that were applied during the ReadIndex wait. Their pending
+            // notifications will then find no difference.
             found = changed_entries(truth, &listen, &ItemSelection::All, may_read)?;
         }
         if !found.readable.is_empty() {
@@ -251,7 +254,7 @@ async fn wait_for_changes(
         tokio::select! {
             biased;
             () = &mut stop => return Ok(Vec::new()),
-            due = watch.watcher().wait_for_changes() => (which, since) = (due.which, Some(due.since)),
+            due = watch.watcher().wait_for_changes() => (which, since) = (due.selection, Some(due.since)),
             () = tokio::time::sleep_until(deadline) => return Ok(Vec::new()),
             () = tokio::time::sleep(PERMISSION_CHECK_INTERVAL), if !withheld.is_empty() => {
                 which = ItemSelection::Some(std::mem::take(&mut withheld));
@@ -260,15 +263,18 @@ async fn wait_for_changes(
     }
 }
 
-/// Positions of the entries that differ from the client's versions. A poll uses these positions as its watch slots.
+/// Indexes, in the listen request, of the configs whose MD5 differs from the client's. A long poll also uses
+/// them as watch slot IDs.
 #[derive(Debug, Default)]
 struct ChangedEntries {
-    /// Entries that the client may read.
+    /// Changed configs that the client may read.
     readable: Vec<usize>,
-    /// Entries that the client may not read.
+    /// Changed configs that the client may not read.
     withheld: Vec<Slot>,
 }
 
+/// Finds the listened configs whose MD5 differs from that of the client.
+///
 /// # Errors
 /// `AccessDenied`: a config has changed, and the client may read none of those that it listens to.
 fn changed_entries(
@@ -307,7 +313,7 @@ fn changed_entries(
     Ok(found)
 }
 
-/// The entries at these positions, which must be in ascending order.
+/// The listened configs at these indexes, which must be in ascending order.
 fn take_entries(listen: &mut ListenRequest, positions: &[usize]) -> Vec<ListenedConfig> {
     let mut wanted = positions.iter().peekable();
     let entries = std::mem::take(&mut listen.entries).into_iter().enumerate();

@@ -10,7 +10,7 @@ use super::{ConfigListenerReports, Configs};
 use crate::service::peer_queries::PeerQuery;
 use domain::access::{Resource, VisibilityFilter};
 use domain::config::{
-    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_terms,
+    ConfigHistoryRow, Entry, GrayRule, LABEL_PRIORITY, Query, RULE_VERSION, RuleKind, label_expression,
 };
 use domain::model::{ConfigKey, NamespaceId};
 use engine::error::Result;
@@ -81,7 +81,7 @@ impl Configs {
     /// Deleted configs that can be restored, latest first. For each, returns the history row of its deletion.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub fn deleted_configs(
         &self,
         namespaces: &[NamespaceId],
@@ -95,7 +95,7 @@ impl Configs {
         let mut gone = self
             .state
             .deleted_configs(wanted)
-            .map_err(crate::service::base::outcome::table_read_error)?;
+            .map_err(crate::service::base::error_mapping::table_read_error)?;
         gone.sort_by(|one, other| (other.at_ms, &other.key).cmp(&(one.at_ms, &one.key)));
         Ok(gone)
     }
@@ -120,8 +120,8 @@ impl ConfigListenerReports {
             kind: kind.to_owned(),
             expression: expression.to_owned(),
         };
-        for (_, answer) in self.others.query::<GrayRuleMatches>(&question).await {
-            let there = answer.unwrap_or_default();
+        for (_, response) in self.peers.query::<GrayRuleMatches>(&question).await {
+            let there = response.unwrap_or_default();
             all.listening += there.listening;
             all.reached += there.reached;
             all.addresses.extend(there.addresses);
@@ -132,7 +132,7 @@ impl ConfigListenerReports {
         Ok(all)
     }
 
-    /// Handles [`PeerQuery::Reach`].
+    /// Returns this node's listeners that match a gray rule, for [`PeerQuery::Reach`].
     pub(in crate::service) fn local_gray_rule_matches(
         &self,
         key: &ConfigKey,
@@ -141,7 +141,7 @@ impl ConfigListenerReports {
     ) -> Result<GrayRuleMatches> {
         let kind = RuleKind::from_name(kind);
         let version = match kind {
-            RuleKind::LabelTerms => label_terms::required_format_version(expression),
+            RuleKind::LabelTerms => label_expression::required_format_version(expression),
             _ => RULE_VERSION,
         };
         let rule = GrayRule {
@@ -150,7 +150,8 @@ impl ConfigListenerReports {
             expression: expression.into(),
             priority: LABEL_PRIORITY,
         };
-        rule.check().map_err(crate::service::release::gray_error)?;
+        rule.check()
+            .map_err(crate::service::release::gray_rejection_error)?;
         let (listening, addresses) = self.push.listeners_matching_gray_rule(key, &rule);
         Ok(GrayRuleMatches {
             listening,

@@ -33,7 +33,7 @@ impl<'a> RawConfigName<'a> {
     /// which error a client gets: first characters and lengths, then missing parts, then blank ones.
     ///
     /// # Errors
-    /// The reason for which the name is invalid.
+    /// The name is invalid.
     pub fn key(&self) -> Result<ConfigKey> {
         self.check_characters()?;
         let data_id = self.data_id.ok_or(Error::missing_parameter("dataId"))?;
@@ -59,7 +59,7 @@ impl<'a> RawConfigName<'a> {
 
 /// A publish request as sent by a client.
 #[derive(Clone, Debug, Default)]
-pub struct NewConfig<'a> {
+pub struct PublishRequest<'a> {
     /// Namespace, group and Data ID of the config.
     pub name: RawConfigName<'a>,
     /// Content of the config.
@@ -69,7 +69,7 @@ pub struct NewConfig<'a> {
     /// Publishes a beta version for these addresses; takes precedence over `tag`.
     pub beta_ips: Option<&'a str>,
     /// Publishes a gray version with a name and a rule; takes precedence over `tag` and `beta_ips`.
-    pub gray: Option<NewGray<'a>>,
+    pub gray: Option<NewGrayVersion<'a>>,
     /// MD5 that the stored content must have, if there is one. A value that is not an MD5 matches no stored content.
     pub cas_md5: Option<&'a str>,
     /// Name of the application; `None` keeps the stored one.
@@ -97,13 +97,13 @@ pub struct NewConfig<'a> {
     pub is_copy: bool,
 }
 
-impl<'a> NewConfig<'a> {
-    /// A config with exactly these attributes.
+impl<'a> PublishRequest<'a> {
+    /// Builds a publish request that sets exactly the given attributes.
     pub fn with_attributes(
         name: RawConfigName<'a>,
         content: Cow<'a, str>,
         attributes: &'a Attributes,
-    ) -> NewConfig<'a> {
+    ) -> PublishRequest<'a> {
         let Attributes {
             kind,
             app_name,
@@ -114,7 +114,7 @@ impl<'a> NewConfig<'a> {
             schema,
             encrypted_data_key,
         } = attributes;
-        NewConfig {
+        PublishRequest {
             name,
             content: Some(content),
             app_name: Some(app_name),
@@ -126,7 +126,7 @@ impl<'a> NewConfig<'a> {
             schema: schema.as_deref(),
             encrypted_data_key: Some(encrypted_data_key),
             is_copy: true,
-            ..NewConfig::default()
+            ..PublishRequest::default()
         }
     }
 
@@ -163,7 +163,7 @@ impl<'a> NewConfig<'a> {
 
 /// A gray version as sent by a client.
 #[derive(Clone, Copy, Debug)]
-pub struct NewGray<'a> {
+pub struct NewGrayVersion<'a> {
     /// Name of the gray version, unique within the config.
     pub name: &'a str,
     /// `beta`, `tag`, `label` or `tagv2`.
@@ -176,7 +176,7 @@ pub struct NewGray<'a> {
     pub priority: i32,
 }
 
-impl NewGray<'_> {
+impl NewGrayVersion<'_> {
     pub(super) fn version_selector(&self) -> VersionSelector {
         let kind = RuleKind::from_name(self.kind);
         let version = match kind {

@@ -11,7 +11,7 @@ use futures_util::future::join_all;
 use serde::Serialize;
 
 use super::Configs;
-use super::{NewConfig, RawConfigName};
+use super::{PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
 use crate::service::release::{Publication, Release, ReleaseResult};
 use domain::access::{Action, Resource, VisibilityFilter};
@@ -65,7 +65,7 @@ pub struct ImportTarget {
 impl ImportTarget {
     /// ID of the release, once a config has been written.
     pub async fn release_id(&self) -> Option<u64> {
-        self.caller.routing.series.as_ref()?.id().await
+        self.caller.release_options.multi_part.as_ref()?.id().await
     }
 }
 
@@ -101,19 +101,19 @@ pub struct TransferResult {
     pub released: ReleaseResult,
     /// Other resources in the source namespaces, each with the reason why it is not copied.
     pub not_copied: Vec<String>,
-    /// The steps of the proposal, while they are being collected.
+    /// The config changes collected so far for the proposal.
     proposed: Release,
 }
 
 /// A config to write, with its content.
 type ConfigWithContent = (ConfigDescriptor, String);
 
-/// Result for one config.
+/// Import result for one config.
 enum ItemOutcome {
     /// Written, with an optional syntax warning.
     Written(Option<String>),
     Planned(&'static str, Option<String>),
-    /// The config will become a step of the proposal.
+    /// The config will be added to the proposal instead of being written.
     Proposed(Publication, StepPrecondition),
     Exists,
     Refused(String),
@@ -123,7 +123,7 @@ impl Configs {
     /// Writes the configs that match a query and that the client may see to a file.
     ///
     /// # Errors
-    /// The writer fails, or the tables cannot be read.
+    /// The writer fails, or reading from storage fails.
     pub fn export(
         &self,
         query: &Query,
@@ -158,7 +158,7 @@ impl Configs {
     /// Writes the configs with these IDs to a file. Unknown IDs are ignored.
     ///
     /// # Errors
-    /// As [`Configs::export`].
+    /// Same as [`Configs::export`].
     pub fn export_ids(&self, ids: &[ConfigId], form: ManifestFormat, into: impl Write) -> io::Result<()> {
         let mut writer = Writer::new(into, form);
         for entry in ids.iter().filter_map(|id| self.state.config_by_id(*id)) {
@@ -185,9 +185,9 @@ impl Configs {
         for begin in (0..end).step_by(WRITE_CONCURRENCY) {
             let places = begin..end.min(begin + WRITE_CONCURRENCY);
             let Some(mut opened) = archive.take() else { break };
-            // Contents are unpacked on a thread that may block.
+            // Contents are unpacked on a blocking thread.
             let read = tokio::task::spawn_blocking(move || {
-                let read: Vec<_> = places.map(|place| opened.config(place, bytes_max)).collect();
+                let read: Vec<_> = places.map(|place| opened.read_config(place, bytes_max)).collect();
                 (opened, read)
             });
             let (opened, read) = read.await.map_err(|error| Error::Internal(error.to_string()))?;
@@ -202,7 +202,7 @@ impl Configs {
     /// Copies configs to a namespace, optionally with a different group and Data ID.
     ///
     /// # Errors
-    /// As [`Configs::import`].
+    /// Same as [`Configs::import`].
     pub async fn clone_configs(
         &self,
         wanted: &[(ConfigId, Option<String>, Option<String>)],
@@ -255,7 +255,7 @@ impl Configs {
                 let found = CopyOperation::Clone
                     .skipped_kinds()
                     .filter(|(kind, _)| counts.get(kind) > Some(&0));
-                named.extend(found.map(|(kind, why)| format!("{}: {why}", kind.name())));
+                named.extend(found.map(|(kind, reason)| format!("{}: {reason}", kind.name())));
             }
             Ok(named.into_iter().collect())
         });
@@ -264,7 +264,7 @@ impl Configs {
             .map_err(|error| Error::Internal(error.to_string()))?
     }
 
-    /// Opens the proposal, if the caller requested one.
+    /// Opens a proposal for the imported configs, if the caller requested one.
     async fn open_proposal_if_requested(
         &self,
         mut result: TransferResult,
@@ -275,7 +275,7 @@ impl Configs {
         Ok(result)
     }
 
-    /// Number of configs to write: all, unless the policy is to stop at the first existing one.
+    /// Number of configs to write: all, unless the policy is to stop at the first existing config.
     fn count_to_write(
         &self,
         names: &[&ConfigDescriptor],
@@ -308,7 +308,7 @@ impl Configs {
     ) {
         let written = some.map(|(about, item)| async move {
             let came = match item {
-                Ok(item) => self.write_one(item, target).await,
+                Ok(item) => self.import_one_config(item, target).await,
                 Err(reason) => ItemOutcome::Refused(reason),
             };
             (about, came)
@@ -340,7 +340,11 @@ impl Configs {
         }
     }
 
-    async fn write_one(&self, (about, content): ConfigWithContent, target: &ImportTarget) -> ItemOutcome {
+    async fn import_one_config(
+        &self,
+        (about, content): ConfigWithContent,
+        target: &ImportTarget,
+    ) -> ItemOutcome {
         let old = self.state.get(&target_key(&about, target));
         if target.policy != ImportConflictPolicy::Overwrite && old.is_some() {
             return ItemOutcome::Exists;
@@ -361,22 +365,20 @@ impl Configs {
             group: Some(&about.group),
             data_id: Some(&about.data_id),
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: only_new,
             source_user: Some(&target.source_user),
-            ..NewConfig::with_attributes(name, content.into(), &about.attributes)
+            ..PublishRequest::with_attributes(name, content.into(), &about.attributes)
         };
         let publication = match self.prepare_publish(new, &target.caller) {
             Ok(publication) => publication,
             Err(error) => return ItemOutcome::Refused(error.to_string()),
         };
-        let routing = &target.caller.routing;
+        let routing = &target.caller.release_options;
         if routing.proposal.is_some() {
             return ItemOutcome::Proposed(
                 publication,
-                old.map_or(StepPrecondition::Nothing, |old| {
-                    StepPrecondition::Content(old.md5)
-                }),
+                old.map_or(StepPrecondition::Absent, |old| StepPrecondition::Content(old.md5)),
             );
         }
         match self.publish(publication, &target.caller).await {

@@ -6,15 +6,15 @@ use std::sync::Arc;
 
 use serde::Serialize;
 
-use super::{Configs, NewConfig, RawConfigName};
+use super::{Configs, PublishRequest, RawConfigName};
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use crate::service::release::Release;
 use domain::access::{Action, Resource};
 use domain::ai::owner::owner;
 use domain::ai::{Object, mcp};
 use domain::config::batch::{BatchStepError, StepPrecondition};
-use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, has_reason};
+use domain::config::{ConfigHistoryRow, Entry, HistoryId, Operation, VersionSelector, message_contains_reason};
 use domain::kinds::StoredKind;
 use domain::model::{ConfigKey, NamespaceId, PageRequest, ServiceKey};
 use engine::error::{Error, Result};
@@ -23,7 +23,7 @@ use engine::error::{Error, Result};
 /// publish configs one at a time.
 const RELEASE_GAP_MAX_MS: i64 = 2_000;
 
-/// Changes with the same reason, by log index: the release ID, its time and its author.
+/// Releases that share a change message, by log index: release ID, time and author.
 pub(in crate::service) type ReleasesByLogIndex = BTreeMap<u64, (u64, i64, String)>;
 
 /// A config version, prompt or skill that the release changed.
@@ -35,14 +35,14 @@ pub struct UndoItem {
     /// Group of the config, or `prompt` or `skill`.
     pub(in crate::service) group_name: String,
     pub(in crate::service) data_id: String,
-    /// Empty for the stable version.
+    /// Name of the gray version; empty for the stable version.
     pub(in crate::service) gray_name: String,
     /// Whether the item is a prompt or a skill.
     pub(in crate::service) is_resource: bool,
     pub(in crate::service) action: UndoEffect,
 }
 
-/// What the undo does to a version.
+/// What the undo does to a config version, prompt or skill.
 #[derive(Clone, Copy, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
@@ -59,9 +59,10 @@ pub(in crate::service) enum UndoEffect {
 
 /// The changes that a release has made to one version of a config.
 struct VersionChanges {
-    /// The first change. It contains the content before the release, unless it created the version.
+    /// The release's first change to this config version. It contains the content before the release, unless
+    /// it created the version.
     first: Option<ConfigHistoryRow>,
-    /// The later change, made by another release, that follows the history row to be read next.
+    /// The history row of another release that follows the row being read.
     next: Option<ConfigHistoryRow>,
     /// Whether an undo would overwrite what another release has changed.
     is_superseded: bool,
@@ -137,16 +138,17 @@ impl Configs {
             subjects.insert((key.namespace_id(), name.to_owned()));
         }
         subjects.pop_first().filter(|(namespace, name)| {
-            let entry = Resource::ai(namespace, Some(name));
+            let entry = Resource::for_ai_resource(namespace, Some(name));
             subjects.is_empty()
                 && self
                     .releases
-                    .check_permission(caller, entry, caller.routing.required_action())
+                    .check_permission(caller, entry, caller.release_options.required_action())
                     .is_ok()
         })
     }
 
-    /// Whether the caller has permission for each foreign service that the restored version of an MCP server refers to.
+    /// Whether the caller has permission for each external service that the restored version of an MCP server
+    /// refers to.
     fn has_reference_permissions(&self, caller: &Caller, change: &ConfigHistoryRow, name: &str) -> bool {
         let is_restored =
             change.key.group() == mcp::MCP_SERVER_GROUP && change.operation != Operation::Insert;
@@ -168,8 +170,8 @@ impl Configs {
             })
     }
 
-    /// The most recent releases with this reason. Those that the caller may revert are preferred, because several teams
-    /// may use the same reason. `times` contains the releases of prompts and skills.
+    /// The most recent releases with this change message. Those that the caller may revert are preferred,
+    /// because several teams may use the same message. `times` contains the releases of prompts and skills.
     pub(in crate::service) fn latest_releases_with_reason(
         &self,
         caller: &Caller,
@@ -181,9 +183,9 @@ impl Configs {
         let read = self.state.for_each_change(namespace, |row| {
             newer.retain(|next| next.key == row.key);
             let next = newer
-                .extract_if(.., |next| next.variant.gray_name() == row.variant.gray_name())
+                .extract_if(.., |next| next.version.gray_name() == row.version.gray_name())
                 .last();
-            if !has_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
+            if !message_contains_reason(&row.message, reason) || self.is_noop_publish(&row, next.as_ref()) {
                 newer.push(row);
                 return ControlFlow::Continue(());
             }
@@ -193,11 +195,11 @@ impl Configs {
                     .check_permission(
                         caller,
                         Resource::config(&row.key),
-                        caller.routing.required_action(),
+                        caller.release_options.required_action(),
                     )
                     .is_ok();
             let uses = if is_own { &mut times } else { &mut of_others };
-            uses.insert(row.id.index(), (row.release, row.at_ms, row.user.to_string()));
+            uses.insert(row.id.log_index(), (row.release, row.at_ms, row.user.to_string()));
             ControlFlow::Break(())
         });
         read.map_err(table_read_error)?;
@@ -220,7 +222,7 @@ impl Configs {
         Ok(ids)
     }
 
-    /// The versions that were changed since the releases began, by config and gray name.
+    /// The config versions that were changed by or after the releases to undo, by config and gray name.
     fn collect_version_changes(
         &self,
         namespace: Option<&NamespaceId>,
@@ -228,10 +230,10 @@ impl Configs {
     ) -> Result<BTreeMap<(ConfigKey, String), VersionChanges>> {
         let (mut found, mut newest) = (BTreeMap::new(), BTreeMap::new());
         let read = self.state.for_each_change(namespace, |row| {
-            if ids.first().is_none_or(|oldest| row.id.index() < *oldest) {
+            if ids.first().is_none_or(|oldest| row.id.log_index() < *oldest) {
                 return ControlFlow::Break(());
             }
-            let version = (row.key.clone(), row.variant.gray_name().to_owned());
+            let version = (row.key.clone(), row.version.gray_name().to_owned());
             let changed = found.entry(version).or_insert(VersionChanges {
                 first: None,
                 next: None,
@@ -240,7 +242,7 @@ impl Configs {
             });
             if ids.contains(&row.release) {
                 if let Some(next) = changed.next.take() {
-                    // Later changes are ignored if they were reverted.
+                    // Later changes do not block the undo if they were themselves reverted.
                     changed.is_superseded =
                         changed.first.is_some() || !self.matches_state_before_change(&next);
                 }
@@ -254,19 +256,20 @@ impl Configs {
         Ok(found)
     }
 
-    /// Whether a row records a publish that changed nothing. `next` is the following row of its version, if any.
+    /// Whether a history row records a publish that changed nothing. `next` is the following row of its
+    /// version, if any.
     fn is_noop_publish(&self, row: &ConfigHistoryRow, next: Option<&ConfigHistoryRow>) -> bool {
         let is_same = |next: &ConfigHistoryRow| {
-            (next.md5, &next.attributes, &next.variant) == (row.md5, &row.attributes, &row.variant)
+            (next.md5, &next.attributes, &next.version) == (row.md5, &row.attributes, &row.version)
         };
         row.operation == Operation::Update
             && next.map_or_else(|| self.matches_state_before_change(row), is_same)
     }
 
-    /// Whether a version is currently the same as before this change.
+    /// Whether a config version is currently the same as before this change.
     fn matches_state_before_change(&self, change: &ConfigHistoryRow) -> bool {
         let (key, before) = (&change.key, (change.md5, &change.attributes));
-        let is_same = match &change.variant {
+        let is_same = match &change.version {
             VersionSelector::Formal => self
                 .state
                 .get(key)
@@ -282,8 +285,8 @@ impl Configs {
         }
     }
 
-    /// The steps expect the contents that were read after the history. Checks that these are the contents that the
-    /// history recorded.
+    /// Checks that the config has not changed since its history was read. The undo steps use contents that
+    /// were read later as their preconditions.
     fn check_unchanged(&self, key: &ConfigKey, seen: HistoryId) -> Result<()> {
         let newest = self.history.page(key, PageRequest { number: 1, size: 1 })?;
         if newest.items.first().is_some_and(|row| row.id == seen) {
@@ -293,11 +296,11 @@ impl Configs {
             "{}/{}: {}; nothing was changed",
             key.group(),
             key.data_id(),
-            BatchStepError::Unexpected
+            BatchStepError::PreconditionFailed
         )))
     }
 
-    /// Adds the step that restores the state before this change.
+    /// Adds a release step that restores the config version to its state before this change.
     fn add_revert_step(
         &self,
         caller: &Caller,
@@ -305,23 +308,23 @@ impl Configs {
         release: &mut Release,
     ) -> Result<UndoEffect> {
         let key = &change.key;
-        let now = match &change.variant {
+        let now = match &change.version {
             VersionSelector::Formal => self.state.get(key).map(|entry| entry.md5),
             VersionSelector::Gray { name, .. } => self.state.gray_version(key, name).map(|gray| gray.md5),
         };
-        let expected = now.map_or(StepPrecondition::Nothing, StepPrecondition::Content);
+        let expected = now.map_or(StepPrecondition::Absent, StepPrecondition::Content);
         if change.operation == Operation::Insert {
-            let removal = self.removal_step(key.clone(), &change.variant, caller);
+            let removal = self.removal_step(key.clone(), &change.version, caller);
             release.remove(removal, expected);
             return Ok(UndoEffect::Remove);
         }
         let content = String::from_utf8_lossy(&change.content);
         let mut publication = self.build_publication(
             key.clone(),
-            NewConfig::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
+            PublishRequest::with_attributes(RawConfigName::from_key(key), content, &change.attributes),
             caller,
         );
-        publication.publish.variant = change.variant.clone();
+        publication.publish.version = change.version.clone();
         release.publish(publication, expected);
         Ok(if now.is_some() {
             UndoEffect::Change

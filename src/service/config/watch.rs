@@ -7,7 +7,7 @@
 //! # Rules, and their reasons
 //! 1. *Each config is first registered and then compared.* So a change between the two steps is not lost: it is in the
 //!    response or causes a notification.
-//! 2. *Before this node reports a change, it makes sure that it is up to date* by a ReadIndex (`freshness`). Otherwise
+//! 2. *Before this node reports a change, it makes sure that it is up to date* by a ReadIndex (`read_index`). Otherwise
 //!    the client could read an older version than it has. The ReadIndex is omitted if the client cannot know more than
 //!    this node: the config is not new on the connection, and its MD5 is the one that the client reported last or the
 //!    current one of this node. So it is needed after reconnects, not at every change. Without a leader it fails, and
@@ -20,7 +20,7 @@
 //! 5. *No notification is sent during a listen request or shortly after its response.* SDKs would lose it. When the
 //!    response arrives, the Go SDK (2.3.5) marks all configs of the request as up to date, and does not compare them
 //!    for minutes. The Python SDK (2.0, 3.2) does the same for a config that it reads because of the response.
-//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`Reminders`]), because the Go SDK
+//! 6. *A client that was notified but has not refreshed is reminded* a few times ([`RenotifySchedule`]), because the Go SDK
 //!    may take longer to process a large response than notifications are held back. A client refreshes by listening to
 //!    the config again, as nearly all SDKs do, or by reading it over this connection, as the Rust SDK does.
 //! 7. *After a reconnect, the Rust SDK does not report its configs for up to a minute.* Until then it is notified of
@@ -35,23 +35,23 @@ use tokio::sync::watch;
 use tokio::time::Instant;
 
 use self::rust_sdk::{SpeculativeChanges, UnreportedListens, enqueue_speculative};
-use self::withheld::WithheldConfig;
+use self::denied_configs::DeniedConfig;
 use super::Configs;
 use super::bugs;
 use super::listen::{ClientNamespaceSpelling, ConfigStateSource, ListenedConfig};
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use domain::config::ClientConfigVersion;
 use domain::model::{ConfigKey, Md5};
 use engine::clock;
 use engine::error::{Error, Result};
 use engine::metrics;
 use engine::push::{
-    ConfigPush, ConfigWatcher, ItemSelection, MarkedItems, Outbox, PushFailureAction, Reminders,
-    RunningPushes, Slot, TooManyWatches, Watch,
+    ConfigPush, ConfigWatcher, ItemSelection, DirtyItems, Outbox, PushFailureAction, RenotifySchedule,
+    InFlightPushes, Slot, TooManyWatches, ClientConfigWatches,
 };
 
 mod rust_sdk;
-mod withheld;
+mod denied_configs;
 
 pub use rust_sdk::ListenerInfo;
 
@@ -86,16 +86,17 @@ pub struct ConfigWatch {
     inner: Mutex<ConfigWatchState>,
     listens: watch::Sender<ListenActivity>,
     /// True if the client ignores the response to a listen request for a single config.
-    looks_away: bool,
-    /// Set if the client may listen to configs that it has not reported yet.
-    silence: Option<UnreportedListens>,
+    ignores_listen_response: bool,
+    /// Set while a reconnected Rust SDK client may be listening to configs that it has not yet sent a listen
+    /// request for.
+    unreported: Option<UnreportedListens>,
 }
 
-/// Listen requests of a connection.
+/// Tracks the listen requests of a connection, so that notifications can wait for them.
 #[derive(Debug, Default)]
 struct ListenActivity {
-    under_way: usize,
-    /// When the last request ended.
+    in_flight: usize,
+    /// When the last listen request ended.
     ended: Option<Instant>,
 }
 
@@ -105,7 +106,7 @@ struct ListenGuard<'a>(&'a ConfigWatch);
 impl Drop for ListenGuard<'_> {
     fn drop(&mut self) {
         self.0.listens.send_modify(|listens| {
-            listens.under_way -= 1;
+            listens.in_flight -= 1;
             listens.ended = Some(clock::now());
         });
     }
@@ -113,31 +114,32 @@ impl Drop for ListenGuard<'_> {
 
 #[derive(Debug)]
 struct ConfigWatchState {
-    watch: Watch,
-    /// Slots by config key. A B-tree is used because a hash table that has just doubled would use more memory than the
-    /// rest of a listener's state.
+    watch: ClientConfigWatches,
+    /// Index into `watched`, by config key. A B-tree is used because a hash table that has just doubled would
+    /// use more memory than the rest of a listener's state.
     by_key: BTreeMap<ConfigKey, Slot>,
-    /// Configs by slot.
+    /// The watched configs, indexed by watch slot ID.
     watched: Vec<Option<WatchedConfig>>,
     /// Configs that the client has requested but may not read, with the version that it has. It is not notified of them
     /// until it has permission.
-    withheld: HashMap<ConfigKey, WithheldConfig>,
+    withheld: HashMap<ConfigKey, DeniedConfig>,
     /// Notifications and responses must wait for a ReadIndex that began after this point in time. `None` while there
     /// are no watches.
-    asked: Option<ReadPoint>,
-    /// The namespace spelling of the last config that the client sent.
+    read_point: Option<ReadPoint>,
+    /// The namespace ID as the client sent it for the config that it most recently started listening to.
     spelling: Arc<ClientNamespaceSpelling>,
 }
 
 #[derive(Debug)]
 struct WatchedConfig {
     key: ConfigKey,
-    /// Shared with the client's other configs, which are usually in the same namespace.
+    /// The namespace ID as the client sent it. Shared with the client's other configs, which are usually in
+    /// the same namespace.
     spelling: Arc<ClientNamespaceSpelling>,
     /// True if the client was notified since its last listen request, in which case its current version is unknown.
     was_notified: bool,
     /// True if the client was notified and has neither listened to the config again nor read it since.
-    owes_look: bool,
+    is_refresh_pending: bool,
 }
 
 /// Sends notifications to a client.
@@ -158,23 +160,23 @@ pub trait ConfigPusher: Sized {
 pub struct ConfigNotification<'a> {
     /// The config that has changed.
     pub key: &'a ConfigKey,
-    /// The client's spelling of the namespace; empty if it sent none.
+    /// The namespace ID as the client sent it; empty if it sent none.
     pub namespace: &'a str,
 }
 
 /// The client has not acknowledged a notification after all retries and must be disconnected.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("a notification was never acknowledged")]
+#[error("the client did not acknowledge a config change notification")]
 pub struct ClientUnresponsive;
 
 impl Configs {
-    /// Registers a connection without watches. Dropping the result removes all its watches.
+    /// Creates the empty config watch state of a connection. Dropping it removes all its watches.
     pub fn open_watch(&self, who: &ListenerInfo<'_>) -> ConfigWatch {
-        ConfigWatch::new(&self.push, who, self.freshness.now())
+        ConfigWatch::new(&self.push, who, self.read_index.read_point())
     }
 
-    /// Adds watches to a connection, or updates the versions that it has. Returns the configs that differ from these
-    /// versions, in the order of the request.
+    /// Adds config watches to a connection, or updates the config versions that its client has. Returns the
+    /// configs that differ from these versions, in the order of the request.
     ///
     /// # Errors
     /// `Overloaded`: there are too many watches; those added so far stay. `Unavailable`: a config differs, and there is
@@ -191,11 +193,11 @@ impl Configs {
         let deadline = clock::now() + LISTEN_TIMEOUT.min(self.log.write_timeout());
         watch.watcher.set_tag(tag);
         bugs::inject_listen_bug(self, &watch.watcher, &mut entries);
-        let answer = listen(self, watch, entries, deadline).await;
-        if let Err(Error::Overloaded(_)) = answer {
+        let response = listen(self, watch, entries, deadline).await;
+        if let Err(Error::Overloaded(_)) = response {
             self.push.metrics.refused.fetch_add(1, Relaxed);
         }
-        answer
+        response
     }
 
     /// Sends notifications to a connection as long as it exists.
@@ -215,7 +217,7 @@ impl ConfigWatch {
     /// from another node that is ahead of this one.
     fn new(push: &Arc<ConfigPush>, who: &ListenerInfo<'_>, came: ReadPoint) -> ConfigWatch {
         let watch = push.register_client(who.id, who.ip, who.tag, who.labels.cloned());
-        let silence = UnreportedListens::for_client(who, push);
+        let unreported = UnreportedListens::for_client(who, push);
         ConfigWatch {
             watcher: Arc::clone(watch.watcher()),
             inner: Mutex::new(ConfigWatchState {
@@ -223,26 +225,26 @@ impl ConfigWatch {
                 by_key: BTreeMap::new(),
                 watched: Vec::new(),
                 withheld: HashMap::new(),
-                asked: silence.is_some().then_some(came),
+                read_point: unreported.is_some().then_some(came),
                 spelling: Arc::new(ClientNamespaceSpelling::Absent),
             }),
             listens: watch::Sender::default(),
-            looks_away: who.ignores_listen_response(),
-            silence,
+            ignores_listen_response: who.ignores_listen_response(),
+            unreported,
         }
     }
 
     fn begin_listen(&self) -> ListenGuard<'_> {
-        self.listens.send_modify(|listens| listens.under_way += 1);
+        self.listens.send_modify(|listens| listens.in_flight += 1);
         ListenGuard(self)
     }
 
     /// Waits until all listen requests have completed and the client has had time to handle the last response.
-    async fn wait_for_listens(&self) {
+    async fn wait_for_listen_requests(&self) {
         let deadline = clock::now() + NOTIFICATION_DELAY_MAX;
         let mut listens = self.listens.subscribe();
         loop {
-            let quiet = listens.wait_for(|listens| listens.under_way == 0);
+            let quiet = listens.wait_for(|listens| listens.in_flight == 0);
             // An error means a timeout: the channel cannot close, because `self` holds its sender.
             let Ok(Ok(last)) = tokio::time::timeout_at(deadline, quiet)
                 .await
@@ -270,22 +272,22 @@ impl ConfigWatch {
         }
     }
 
-    /// Records that the client reads a config over this connection, so it needs no reminder. Returns whether
-    /// [`Self::record_received`] must be called: the client was notified, and may report its new version only minutes
-    /// later.
+    /// Records that the client reads a config over this connection, so its notification need not be resent.
+    /// Returns whether [`Self::record_received`] must be called: the client was notified, and may report its
+    /// new version only minutes later.
     pub fn record_read(&self, key: &ConfigKey) -> bool {
         let mut inner = self.lock_state();
         let Some(watched) = inner.watched_mut(key) else {
             return false;
         };
-        watched.owes_look = false;
-        watched.was_notified || self.looks_away
+        watched.is_refresh_pending = false;
+        watched.was_notified || self.ignores_listen_response
     }
 
     /// Records that the client has received this version of a config.
     pub fn record_received(&self, key: &ConfigKey, md5: Md5) {
         if let Some(slot) = self.lock_state().by_key.get(key) {
-            self.watcher.set_received_version(*slot, Some(md5));
+            self.watcher.set_fetched_md5(*slot, Some(md5));
         }
     }
 
@@ -293,7 +295,7 @@ impl ConfigWatch {
     fn is_refresh_pending(&self, key: &ConfigKey) -> bool {
         self.lock_state()
             .watched_mut(key)
-            .is_some_and(|watched| watched.owes_look)
+            .is_some_and(|watched| watched.is_refresh_pending)
     }
 
     /// The configs that the connection listens to.
@@ -311,12 +313,13 @@ impl ConfigWatch {
         self.len() == 0
     }
 
-    /// Also sends a notification if the client may ignore the response that reports the change.
+    /// Queues a change notification for clients that may ignore the change in the listen response (the Rust
+    /// SDK).
     fn notify_if_response_ignored(&self, key: &ConfigKey) {
-        if self.looks_away
+        if self.ignores_listen_response
             && let Some(slot) = self.lock_state().by_key.get(key).copied()
         {
-            self.watcher.mark(slot, clock::now());
+            self.watcher.mark_changed(slot, clock::now());
         }
     }
 
@@ -329,7 +332,7 @@ impl ConfigWatch {
         let mut inner = self.lock_state();
         let namespace = match inner.watched_mut(key) {
             Some(watched) => watched.spelling.as_sent(&watched.key),
-            None => self.silence.as_ref()?.namespace_spelling(key)?,
+            None => self.unreported.as_ref()?.client_namespace_id(key)?,
         };
         Some(pusher.send_notification(ConfigNotification { key, namespace }))
     }
@@ -341,7 +344,8 @@ impl ConfigWatch {
 }
 
 impl ConfigWatchState {
-    /// Adds or updates a watch with the version that the client has. `asked` is a moment before the client's request.
+    /// Adds or updates a watch with the version that the client has. `asked` is a read point taken before the
+    /// client's request.
     ///
     /// # Errors
     /// There are too many watches.
@@ -360,11 +364,11 @@ impl ConfigWatchState {
             Some(slot) => {
                 let said_before = self.watch.client_version(slot);
                 self.watch.set_client_version(slot, entry.seen);
-                self.watch.watcher().set_received_version(slot, None);
+                self.watch.watcher().set_fetched_md5(slot, None);
                 if let Some(Some(watched)) = self.watched.get_mut(slot.0) {
                     watched.spelling = Arc::clone(&self.spelling);
                     watched.was_notified = false;
-                    watched.owes_look = false;
+                    watched.is_refresh_pending = false;
                     // All watches of a config share its name in memory.
                     entry.key = watched.key.clone();
                 }
@@ -386,14 +390,14 @@ impl ConfigWatchState {
                         key: entry.key.clone(),
                         spelling: Arc::clone(&self.spelling),
                         was_notified: false,
-                        owes_look: false,
+                        is_refresh_pending: false,
                     });
                 }
                 true
             }
         };
         if is_news {
-            self.asked = self.asked.max(Some(asked));
+            self.read_point = self.read_point.max(Some(asked));
         }
         Ok(())
     }
@@ -408,7 +412,7 @@ impl ConfigWatchState {
         let now = self
             .watch
             .watcher()
-            .as_client(|client| truth.md5(&entry.key, client));
+            .with_client_properties(|client| truth.md5(&entry.key, client));
         entry.seen.is_up_to_date(now)
     }
 
@@ -423,17 +427,17 @@ impl ConfigWatchState {
             return;
         };
         self.watch.remove(slot);
-        self.watch.watcher().set_received_version(slot, None);
+        self.watch.watcher().set_fetched_md5(slot, None);
         if let Some(watched) = self.watched.get_mut(slot.0) {
             *watched = None;
         }
     }
 
-    /// The config in this slot, marked as notified. `None` if the watch no longer exists.
+    /// Marks the config in this watch slot as notified and returns it. `None` if the watch no longer exists.
     fn mark_notified(&mut self, slot: usize) -> Option<ConfigKey> {
         let watched = self.watched.get_mut(slot)?.as_mut()?;
         watched.was_notified = true;
-        watched.owes_look = true;
+        watched.is_refresh_pending = true;
         Some(watched.key.clone())
     }
 
@@ -446,13 +450,13 @@ impl ConfigWatchState {
                 .client_version(Slot(slot))
                 .unwrap_or(ClientConfigVersion::Other);
             let watcher = self.watch.watcher();
-            let now = watcher.as_client(|client| truth.md5(&watched.key, client));
+            let now = watcher.with_client_properties(|client| truth.md5(&watched.key, client));
             if seen.is_up_to_date(now) {
                 return None;
             }
         }
         watched.was_notified = true;
-        watched.owes_look = true;
+        watched.is_refresh_pending = true;
         Some(watched.key.clone())
     }
 }
@@ -468,7 +472,7 @@ async fn listen(
     let asked = truth.moment();
     let mut anything_differs = false;
     for step in entries.chunks_mut(KEYS_PER_YIELD) {
-        register(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
+        register_watch_batch(truth, watch, step, asked).map_err(|full| Error::Overloaded(full.to_string()))?;
         anything_differs |= !changed_entries(truth, watch, step, false).is_empty();
         tokio::task::consume_budget().await;
     }
@@ -478,9 +482,10 @@ async fn listen(
     if let [only] = &*entries {
         watch.notify_if_response_ignored(&only.key);
     }
-    let asked = watch.lock_state().asked.unwrap_or(asked);
+    let asked = watch.lock_state().read_point.unwrap_or(asked);
     truth.caught_up(asked, deadline).await?;
-    // Changes that were applied in the meantime are included. Their notifications are redundant but harmless.
+    // Compare again to include changes that were applied during the ReadIndex wait. Their notifications are
+    // redundant but harmless.
     let mut changed = Vec::new();
     for step in entries.chunks(KEYS_PER_YIELD) {
         changed.extend(changed_entries(truth, watch, step, true).into_iter().cloned());
@@ -490,7 +495,7 @@ async fn listen(
 }
 
 /// Registers a batch of configs under one lock, so the batch must be small.
-fn register(
+fn register_watch_batch(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     entries: &mut [ListenedConfig],
@@ -529,20 +534,20 @@ async fn deliver_notifications(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
     pusher: &impl ConfigPusher,
-    metrics: &metrics::Push,
-    pushes: &metrics::Pushes,
+    metrics: &metrics::ConfigPushMetrics,
+    pushes: &metrics::PushOutcomeCounters,
 ) -> ClientUnresponsive {
-    let (mut outbox, mut under_way) = (Outbox::default(), RunningPushes::default());
-    let mut reminders = Reminders::default();
+    let (mut outbox, mut in_flight) = (Outbox::default(), InFlightPushes::default());
+    let mut reminders = RenotifySchedule::default();
     let mut guesses = watch
-        .silence
+        .unreported
         .as_ref()
         .and_then(UnreportedListens::take_speculative_changes);
     loop {
-        while let Some((key, since)) = outbox.take() {
+        while let Some((key, since)) = outbox.take_next_push() {
             match watch.send_notification(&key, pusher) {
                 Some(push) => {
-                    under_way.add(key, push);
+                    in_flight.add(key, push);
                     metrics
                         .delay
                         .observe(clock::now().saturating_duration_since(since));
@@ -551,28 +556,28 @@ async fn deliver_notifications(
                 None => outbox.cancel_sent_push(&key),
             }
         }
-        pushes.retried.fetch_add(outbox.take_retries(), Relaxed);
+        pushes.retried.fetch_add(outbox.take_retry_count(), Relaxed);
         let (rest_ends, reminds_at) = (outbox.next_deadline(), reminders.next_deadline());
         tokio::select! {
             due = watch.watcher.wait_for_changes() => {
-                watch.wait_for_listens().await;
+                watch.wait_for_listen_requests().await;
                 wait_for_read_index(truth, watch).await;
                 enqueue_changes(truth, watch, due, &mut outbox, &mut reminders).await;
             }
             mut changed = SpeculativeChanges::next(&mut guesses) => {
                 changed.retain(|key| pusher.may_notify(key));
-                watch.wait_for_listens().await;
+                watch.wait_for_listen_requests().await;
                 wait_for_read_index(truth, watch).await;
                 enqueue_speculative(watch, changed, &mut outbox);
             }
-            ended = under_way.next_completed() => for (key, taken) in ended {
+            ended = in_flight.next_completed() => for (key, taken) in ended {
                 if taken {
                     outbox.on_ack(&key);
                     reminders.on_ack(&key, clock::now());
                 } else if !watch.lock_state().by_key.contains_key(&key) {
                     outbox.cancel_sent_push(&key);
                 } else if outbox.on_failure(&key, clock::now()) == PushFailureAction::GiveUp {
-                    pushes.given_up.fetch_add(1, Relaxed);
+                    pushes.abandoned.fetch_add(1, Relaxed);
                     return ClientUnresponsive;
                 }
             },
@@ -580,23 +585,23 @@ async fn deliver_notifications(
                 outbox.release_due_retries(clock::now());
             }
             () = tokio::time::sleep_until(reminds_at.unwrap_or_else(clock::now)), if reminds_at.is_some() => {
-                watch.wait_for_listens().await;
-                pushes.retried.fetch_add(send_due_reminder(watch, &mut outbox, &mut reminders), Relaxed);
+                watch.wait_for_listen_requests().await;
+                pushes.retried.fetch_add(resend_due_notification(watch, &mut outbox, &mut reminders), Relaxed);
             }
         }
     }
 }
 
-/// Sends a reminder if one is due. Returns the number of reminders.
-fn send_due_reminder(
+/// Resends a change notification that the client has not acted on, if one is due. Returns the number resent.
+fn resend_due_notification(
     watch: &ConfigWatch,
     outbox: &mut Outbox<ConfigKey>,
-    reminders: &mut Reminders<ConfigKey>,
+    reminders: &mut RenotifySchedule<ConfigKey>,
 ) -> u64 {
     let now = clock::now();
-    while let Some(key) = reminders.take(now) {
+    while let Some(key) = reminders.take_due(now) {
         if watch.is_refresh_pending(&key) {
-            outbox.mark_pending(key, now);
+            outbox.enqueue(key, now);
             reminders.throttle(now);
             return 1;
         }
@@ -608,34 +613,34 @@ fn send_due_reminder(
 /// Waits until this node is at least as up to date as every version that the client has reported.
 async fn wait_for_read_index(truth: &impl ConfigStateSource, watch: &ConfigWatch) {
     loop {
-        let Some(asked) = watch.lock_state().asked else {
+        let Some(asked) = watch.lock_state().read_point else {
             return;
         };
         let deadline = clock::now() + READ_INDEX_TIMEOUT;
         match truth.caught_up(asked, deadline).await {
             // If another listen request has reported a newer version in the meantime, the loop continues.
-            Ok(()) if watch.lock_state().asked == Some(asked) => return,
+            Ok(()) if watch.lock_state().read_point == Some(asked) => return,
             Ok(()) => {}
             Err(_not_now) => tokio::time::sleep(READ_INDEX_BACKOFF).await,
         }
     }
 }
 
-/// Adds changed configs to the outbox.
+/// Adds changed configs to the connection's notification queue.
 async fn enqueue_changes(
     truth: &impl ConfigStateSource,
     watch: &ConfigWatch,
-    due: MarkedItems<Slot>,
+    due: DirtyItems<Slot>,
     outbox: &mut Outbox<ConfigKey>,
-    reminders: &mut Reminders<ConfigKey>,
+    reminders: &mut RenotifySchedule<ConfigKey>,
 ) {
-    match due.which {
+    match due.selection {
         ItemSelection::Some(slots) => {
             let mut inner = watch.lock_state();
             for slot in slots {
                 if let Some(key) = inner.mark_notified(slot.0) {
                     reminders.cancel(&key);
-                    outbox.mark_pending(key, due.since);
+                    outbox.enqueue(key, due.since);
                 }
             }
         }
@@ -648,7 +653,7 @@ async fn enqueue_changes(
                     for slot in from..end.min(from + KEYS_PER_YIELD) {
                         if let Some(key) = inner.mark_if_possibly_stale(truth, slot) {
                             reminders.cancel(&key);
-                            outbox.mark_pending(key, due.since);
+                            outbox.enqueue(key, due.since);
                         }
                     }
                 }

@@ -1,4 +1,4 @@
-//! The config part of the sync loop.
+//! Syncs configs between this cluster and the remote registry.
 
 use std::collections::HashSet;
 use std::time::Duration;
@@ -7,29 +7,30 @@ use futures_util::future::try_join_all;
 
 use super::error::{Result, SyncError};
 use super::keys::config_name_parts;
-use super::pending::{LocalChanges, PendingNames};
+use super::pending_changes::{LocalChanges, ChangedKeySet};
 use super::pool::WORKERS;
 use super::progress::SyncLoopKind;
-use super::relisting::RelistDelays;
+use super::full_listing::RelistDelays;
 use super::remote_configs::{CountComparison, RemoteConfigs, is_synced};
 use super::report::PendingRemovals;
 use super::sync_loop::{ComparisonScope, PollResult, SyncContext, SyncedKind};
 use super::sync_state::Md5Pair;
-use super::watch::RemoteWatch;
+use super::watch::RemoteChangeWatcher;
 use super::worker::SyncWorker;
 use super::{Side, SyncKey, SyncRecord};
 use client::{Client, is_cipher_data_id};
-use domain::follow::{BaseMd5s, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
+use domain::follow::{LastSyncedMd5Pair, LOCAL_ONLY_REASON, NewNameSearch, RemovalEffect, SyncStep};
 use domain::model::{ConfigKey, Md5, NamespaceId};
 
-/// Maximum number of new configs that are searched for individually.
+/// Maximum number of new remote configs that are looked up individually instead of by a full listing.
 const NEW_CONFIG_LOOKUPS_MAX: usize = 50;
 
-/// A config to copy or remove, with the MD5s of both sides.
+/// A config to copy or remove, with the MD5s of both registries.
 pub(super) type ConfigSyncStep = (ConfigKey, SyncStep, Md5Pair);
 
-/// MD5s to store or delete, each with the MD5 of any content that was overwritten in a conflict.
-pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(BaseMd5s, Option<Md5>)>)>;
+/// Last-synced config MD5s to store or delete, each with the MD5 of any content that was overwritten in a
+/// conflict.
+pub(super) type ConfigSyncRecordChanges = Vec<(ConfigKey, Option<(LastSyncedMd5Pair, Option<Md5>)>)>;
 
 impl SyncedKind for RemoteConfigs {
     type Key = ConfigKey;
@@ -38,10 +39,10 @@ impl SyncedKind for RemoteConfigs {
         factor: 9,
         max: Duration::from_secs(60),
     };
-    /// No limit, because changed configs must be read for copying anyway.
+    /// Never fall back to a full listing: changed configs must be read for copying anyway.
     const CHANGED_MAX: usize = usize::MAX;
 
-    fn local_changes(changes: &LocalChanges) -> &PendingNames<ConfigKey> {
+    fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<ConfigKey> {
         &changes.configs
     }
 
@@ -50,7 +51,8 @@ impl SyncedKind for RemoteConfigs {
         let mut theirs = RemoteConfigs::for_namespaces(&tools.namespaces);
         for namespace in &tools.namespaces {
             let id = namespace.as_public_str();
-            // Count first, so that a config that is added during the listing changes a later count.
+            // Read the config count before listing, so that the next count reveals configs added during the
+            // listing.
             let count = client.config_count(id).await?;
             for config in client.configs(id, "", "").await? {
                 let key = ConfigKey::new(namespace, &config.group, &config.data_id);
@@ -66,7 +68,7 @@ impl SyncedKind for RemoteConfigs {
         Ok(theirs)
     }
 
-    fn watch_all(&self, watch: &RemoteWatch<ConfigKey>) {
+    fn watch_all(&self, watch: &RemoteChangeWatcher<ConfigKey>) {
         watch.request_watches(self.configs().map(|(key, md5)| (key.clone(), Some(md5))));
     }
 
@@ -90,10 +92,10 @@ impl SyncedKind for RemoteConfigs {
                 CountComparison::Same | CountComparison::Different => {}
             }
         }
-        let is_removing = tools.follower.report().config_removals.waiting > 0;
+        let is_removing = tools.worker.lock_report().config_removals.waiting > 0;
         Ok(PollResult {
             changed,
-            due: tools.follower.lock_sync_state().failed_configs().collect(),
+            due: tools.worker.lock_sync_state().failed_configs().collect(),
             wants_list,
             is_removing,
         })
@@ -114,8 +116,8 @@ impl SyncedKind for RemoteConfigs {
         tools: &mut SyncContext<ConfigKey>,
         scope: ComparisonScope<ConfigKey>,
     ) -> Result<()> {
-        let follower = &tools.follower;
-        let (notes, work) = follower.differences(self, scope);
+        let follower = &tools.worker;
+        let (notes, work) = follower.plan_config_sync(self, scope);
         follower.record_synced_configs(notes).await?;
         let mut copied = Vec::new();
         for (client, part) in tools.pool.distribute_work(&work, WORKERS) {
@@ -132,7 +134,7 @@ impl RemoteConfigs {
     /// Records the remote state of configs that were read or written, and subscribes to their changes.
     fn update(
         &mut self,
-        watch: &RemoteWatch<ConfigKey>,
+        watch: &RemoteChangeWatcher<ConfigKey>,
         known: impl Iterator<Item = (ConfigKey, Option<Option<Md5>>)>,
     ) {
         for (key, found) in known {
@@ -147,7 +149,7 @@ impl RemoteConfigs {
 
 /// The remote MD5 of a config: `None` if it does not exist, `Some(None)` if the server returns no MD5.
 async fn remote_md5(client: &mut Client, key: &ConfigKey) -> Result<Option<Option<Md5>>> {
-    let config = client.config(config_name_parts(key)).await?;
+    let config = client.get_config(config_name_parts(key)).await?;
     Ok(config.map(|config| Md5::from_hex(&config.md5)))
 }
 
@@ -160,15 +162,15 @@ async fn remote_md5s(client: &mut Client, keys: &[ConfigKey]) -> Result<Vec<Opti
 }
 
 impl SyncWorker {
-    /// Reports how many configs are equal.
+    /// Updates the progress report with the number of configs that are equal in both registries.
     pub(super) fn report_equal_config_count(&self) {
         let equal = self.lock_sync_state().equal_config_count();
-        self.report().configs = equal;
+        self.lock_report().configs = equal;
     }
 
-    /// Names of all configs that either side has, or that were equal before.
+    /// Names of all configs that either registry has, or that have a last-synced record.
     pub(super) fn all_configs(&self, theirs: &RemoteConfigs) -> Vec<ConfigKey> {
-        let state = &self.parts.configs.state;
+        let state = &self.services.configs.state;
         let mut keys: Vec<ConfigKey> = theirs.configs().map(|(key, _)| key.clone()).collect();
         for namespace in theirs.namespaces() {
             state.for_each_key(&namespace, |key| {
@@ -184,13 +186,14 @@ impl SyncWorker {
         keys
     }
 
-    /// Compares both sides. Returns the sync records to store or delete, and the configs to copy or remove.
-    fn differences(
+    /// Compares both registries. Returns the last-synced records to store or delete, and the configs to copy
+    /// or remove.
+    fn plan_config_sync(
         &self,
         theirs: &RemoteConfigs,
         scope: ComparisonScope<ConfigKey>,
     ) -> (ConfigSyncRecordChanges, Vec<ConfigSyncStep>) {
-        let state = &self.parts.configs.state;
+        let state = &self.services.configs.state;
         let pair = |key: &ConfigKey| (theirs.md5(key), state.get(key).map(|entry| entry.md5));
         let (confirmed, mut keys) = match scope {
             ComparisonScope::Listed(confirmed) => (Some(confirmed), self.all_configs(theirs)),
@@ -210,32 +213,34 @@ impl SyncWorker {
             let known = memory.configs.get(&key).copied();
             match self.task.next_sync_step(pair.0, pair.1, known) {
                 SyncStep::Nothing => memory.record_config_synced(&key),
-                SyncStep::Agree(agreed) => {
+                SyncStep::MarkInSync(agreed) => {
                     memory.record_config_synced(&key);
                     notes.push((key, Some((agreed, None))));
                 }
-                SyncStep::Forget => notes.push((key, None)),
-                SyncStep::OnlyHere => memory.record_config_failure(
+                SyncStep::DeleteRecord => notes.push((key, None)),
+                SyncStep::LocalOnly => memory.record_config_failure(
                     key,
                     pair,
                     &SyncError::NeedsOperator(LOCAL_ONLY_REASON.to_owned()),
                 ),
-                SyncStep::RemoveFrom(Side::Theirs) => gone_here.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::RemoveFrom(Side::Ours) => gone_there.push((key, RemovalEffect::LeavesOthers)),
-                SyncStep::CopyTo(_) | SyncStep::Settle(_) if memory.is_in_retry_backoff(&key, pair) => {}
-                step @ (SyncStep::CopyTo(_) | SyncStep::Settle(_)) => work.push((key, step, pair)),
+                SyncStep::RemoveFrom(Side::Remote) => gone_here.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::RemoveFrom(Side::Local) => gone_there.push((key, RemovalEffect::LeavesOthers)),
+                SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)
+                    if memory.is_in_retry_backoff(&key, pair) => {}
+                step @ (SyncStep::CopyTo(_) | SyncStep::ResolveConflict(_)) => work.push((key, step, pair)),
             }
         }
         let failed: Vec<ConfigKey> = memory.failed_configs().collect();
         for gone in failed.iter().filter(|key| pair(key) == (None, None)) {
             memory.record_config_synced(gone);
         }
-        // Count the configs that have just become equal, because their sync records are stored only later.
+        // Count the configs that have just become equal, because their last-synced records are stored only
+        // later.
         let agreed = notes.iter().filter(|(_, note)| note.is_some()).count();
         let kept = (memory.configs.len() + agreed).saturating_sub(gone_here.len() + gone_there.len());
         let now_ms = self.now_ms();
         let mut removing = PendingRemovals::default();
-        for (side, gone) in [(Side::Theirs, gone_here), (Side::Ours, gone_there)] {
+        for (side, gone) in [(Side::Remote, gone_here), (Side::Local, gone_there)] {
             let judged = memory
                 .config_removals
                 .side_mut(side)
@@ -247,17 +252,17 @@ impl SyncWorker {
                 (key, SyncStep::RemoveFrom(side), pair)
             }));
         }
-        self.report().config_removals = removing;
+        self.lock_report().config_removals = removing;
         (notes, work)
     }
 
-    /// Records which configs are in sync, first in the log and then in memory.
+    /// Records which configs are in sync, first in the Raft log and then in memory.
     pub(super) async fn record_synced_configs(&self, notes: ConfigSyncRecordChanges) -> Result<()> {
         let stored = notes.iter().map(|(key, note)| {
             let note = note.map(|(agreed, lost)| SyncRecord::for_current_task(agreed, lost));
             (SyncKey::Config(key.clone()), note)
         });
-        self.parts.follow.update_sync_records(stored.collect()).await?;
+        self.services.follow.update_sync_records(stored.collect()).await?;
         let mut memory = self.lock_sync_state();
         for (key, note) in notes {
             match note {

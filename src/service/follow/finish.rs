@@ -1,4 +1,5 @@
-//! Finishes a sync: lists the clients that still use the remote registry, and removes the synced instances.
+//! Finishes a registry sync: lists the clients that still use the remote registry, and removes the mirrored
+//! instances.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -18,10 +19,10 @@ use super::services::{has_sync_marker, instance_endpoint};
 use super::sync_loop::{SyncContext, SyncedKind as _};
 use super::watch::SYNC_MARKER_SERVICE;
 use super::worker::SyncWorker;
-use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, claim};
+use super::{RegistrySync, SyncEdit, SyncKey, SyncPhase, SyncRecord, SyncTask, sync_ownership};
 use crate::service::base::caller::Caller;
 use client::{Client, FullInstance};
-use domain::follow::{BaseMd5s, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
+use domain::follow::{LastSyncedMd5Pair, ServiceSyncSnapshot, SyncEditRejection, WriteTarget, instance_md5};
 use domain::model::address;
 use domain::model::{NamespaceId, ServiceKey};
 use domain::naming::LocalInstances;
@@ -31,7 +32,8 @@ use engine::error::Error;
 const QUERY_CONCURRENCY: usize = 16;
 /// Time after which a write is visible in the lists of Nacos.
 const LIST_VISIBILITY_DELAY: std::time::Duration = std::time::Duration::from_secs(1);
-/// The reason why a paused sync cannot be finished. The word before the colon is a released JSON value.
+/// The reason why a paused sync cannot be finished. The word before the colon is part of the JSON API and
+/// must not change.
 const PAUSED_MESSAGE: &str = "copying: paused, so the two registries may differ; resume it first";
 
 /// An application that still uses the remote registry.
@@ -51,34 +53,36 @@ impl RegistrySync {
     /// Lists all clients that still use the remote registry.
     ///
     /// # Errors
-    /// There is no task, or the remote registry does not respond.
+    /// There is no sync task, or the remote registry does not respond.
     pub async fn remaining_clients(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let Some((task, _)) = self.task_and_report()? else {
-            return Err(Error::NotFound(SyncEditRejection::Nothing.to_string()));
+            return Err(Error::NotFound(SyncEditRejection::NoTask.to_string()));
         };
-        // Another site keeps running whether or not it is synced.
+        // A remote site keeps serving its own clients after the registry sync ends, so they are not listed.
         if task.is_read_only {
             return Ok(Vec::new());
         }
         Ok(remote_clients(self, &task).await?)
     }
 
-    /// Lists the blockers for finishing the sync: the remaining clients, and the problems that the sync has found.
+    /// Lists the blockers for finishing the registry sync: the remaining clients, and the problems that the
+    /// sync has found.
     ///
     /// # Errors
-    /// As [`RegistrySync::remaining_clients`].
+    /// Same as [`RegistrySync::remaining_clients`].
     pub async fn finish_blockers(&self) -> engine::error::Result<Vec<RemainingClient>> {
         let mut found = self.remaining_clients().await?;
         let Some((task, report)) = self.task_and_report()? else {
             return Ok(found);
         };
-        // If the other site is unreachable, it can no longer be brought in sync.
+        // An unreachable remote site can no longer be synced, so differences do not block finishing.
         if task.is_read_only && RemoteClientPool::default().connect(&task).await.is_err() {
             return Ok(found);
         }
         let seconds = report.standstill_ms / 1_000;
-        let standstill = (seconds > 0).then(|| format!("copying: stalled for {seconds} s"));
-        // During a live migration, anything that was not copied differs, even if no check has detected it yet.
+        let standstill = (seconds > 0).then(|| format!("copying: registry sync has been stalled for {seconds} s"));
+        // During a live migration, report each item that failed to sync as a difference, even if no
+        // consistency check has detected it yet.
         let is_moving = !task.is_read_only && report.displaced_by.is_empty();
         let paused = (is_moving && task.phase == SyncPhase::Paused).then(|| PAUSED_MESSAGE.to_owned());
         let is_new = |line: &&String| {
@@ -94,17 +98,17 @@ impl RegistrySync {
             .chain(&standstill)
             .chain(&paused)
         {
-            let (what, why) = line.split_once(": ").unwrap_or(("", line));
+            let (what, reason) = line.split_once(": ").unwrap_or(("", line));
             found.push(RemainingClient {
                 service: what.to_owned(),
                 kind: "difference",
-                who: why.to_owned(),
+                who: reason.to_owned(),
             });
         }
         Ok(found)
     }
 
-    /// Returns all sync records in the replicated state.
+    /// Returns all last-synced records in the replicated state.
     async fn stored_sync_records(&self) -> Result<BTreeMap<SyncKey, SyncRecord>> {
         let state = Arc::clone(&self.state);
         let noted = tokio::task::spawn_blocking(move || {
@@ -125,7 +129,7 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
     let mut namespaces = BTreeSet::from_iter(task.namespaces.iter().cloned());
     if namespaces.is_empty() {
         let created = client.namespaces().await?;
-        let uncreated = client.implicit_namespaces(&created).await?.ids;
+        let uncreated = client.find_implicit_namespaces(&created).await?.ids;
         let ids = created.into_iter().map(|one| one.id).chain(uncreated);
         namespaces.extend(ids.map(|id| NamespaceId::new(&id)));
     }
@@ -141,19 +145,23 @@ async fn remote_clients(follow: &RegistrySync, task: &SyncTask) -> Result<Vec<Re
         add_registered_clients(client, &id, &instances, &mut users).await?;
     }
     let services = Vec::from_iter(services);
-    // r-nacos does not report which subscribers are sync connections, but each of those also subscribes to this name.
+    // r-nacos does not report which subscribers are sync connections, so identify them by their subscription
+    // to the marker service.
     let followers = client.service_subscribers(SYNC_MARKER_SERVICE).await?;
     let share = services.len().div_ceil(QUERY_CONCURRENCY).max(1);
     let found = services
         .chunks(share)
-        .map(|part| subscribers(client.clone(), part));
+        .map(|part| list_remote_subscribers(client.clone(), part));
     let found = try_join_all(found).await?.into_iter().flatten();
     users.extend(found.filter(|user| !followers.contains(&user.who)));
     add_connected_clients(client, &mut users).await?;
     Ok(users.into_iter().collect())
 }
 
-async fn subscribers(mut client: Client, services: &[ServiceKey]) -> Result<Vec<RemainingClient>> {
+async fn list_remote_subscribers(
+    mut client: Client,
+    services: &[ServiceKey],
+) -> Result<Vec<RemainingClient>> {
     let mut users = Vec::new();
     for service in services {
         let id = service.namespace_id();
@@ -183,7 +191,7 @@ async fn add_registered_clients(
             Some(is_ephemeral) => is_ephemeral,
             // Nacos 1 and 2 do not list whether an instance is ephemeral.
             None => client
-                .is_ephemeral(id.as_public_str(), one)
+                .probe_service_ephemeral(id.as_public_str(), one)
                 .await?
                 .unwrap_or(true),
         };
@@ -199,7 +207,8 @@ async fn add_registered_clients(
     Ok(())
 }
 
-/// Adds the connected applications about which nothing else is known. They probably only read configs.
+/// Adds the connected applications that have neither instances nor subscriptions. They probably only read
+/// configs.
 async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<RemainingClient>) -> Result<()> {
     let is_of = |user: &RemainingClient, ip: &str| {
         let rest = user.who.strip_prefix(ip);
@@ -220,18 +229,19 @@ async fn add_connected_clients(client: &mut Client, users: &mut BTreeSet<Remaini
 }
 
 impl SyncWorker {
-    /// Removes the synced instances on both sides and deletes the task. Retries until it succeeds.
+    /// Removes the mirrored instances in both registries and deletes the sync task. Retries until it
+    /// succeeds.
     pub(super) async fn finish_sync(self: &Arc<Self>) {
         while let Err(error) = self.try_finish_sync().await {
-            self.record_failure(SyncLoopKind::Ending, &error);
+            self.record_failure(SyncLoopKind::Finish, &error);
             sleep(error.backoff()).await;
         }
-        tracing::info!(url = %self.task.public_url(), "finished sync with the remote registry");
+        tracing::info!(url = %self.task.redacted_url(), "finished sync with the remote registry");
     }
 
     async fn try_finish_sync(self: &Arc<Self>) -> Result<()> {
         if !self.task.is_read_only
-            && let Err(error) = self.remove_remote_copies().await
+            && let Err(error) = self.remove_remote_mirrored_instances().await
         {
             if self.task.phase != SyncPhase::Dropping {
                 return Err(error);
@@ -239,10 +249,10 @@ impl SyncWorker {
             tracing::warn!(%error, "failed to remove synced instances from the remote registry; they will expire there");
         }
         self.remove_synced_instances(&self.list_local_services()).await?;
-        let follow = &self.parts.follow;
+        let follow = &self.services.follow;
         let mut notes = follow.stored_sync_records().await?;
-        notes.retain(|about, note| self.task.uses_record(about, *note));
-        if follow.supports_sync_base() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
+        notes.retain(|about, note| self.task.owns_sync_record(about, *note));
+        if follow.supports_last_synced_state() && self.task.phase == SyncPhase::Ending && !self.task.is_read_only {
             Box::pin(self.add_missing_sync_records(&mut notes)).await?;
         }
         follow.store_sync_records(self.final_sync_records(notes)).await?;
@@ -251,17 +261,18 @@ impl SyncWorker {
             .await?)
     }
 
-    /// Adds a sync record for every item that is now in sync. The most recently copied items may not have one yet.
+    /// Adds a last-synced record for every item that is now in sync. The most recently copied items may not
+    /// have one yet.
     async fn add_missing_sync_records(
         self: &Arc<Self>,
         notes: &mut BTreeMap<SyncKey, SyncRecord>,
     ) -> Result<()> {
         sleep(LIST_VISIBILITY_DELAY).await;
         let mut tools = SyncContext::new(Arc::clone(self));
-        list_namespaces(&self.parts, &self.task, &mut tools).await?;
+        list_namespaces(&self.services, &self.task, &mut tools).await?;
         for (key, md5) in RemoteConfigs::list(&mut tools).await?.configs() {
             if self
-                .parts
+                .services
                 .configs
                 .state
                 .get(key)
@@ -269,11 +280,11 @@ impl SyncWorker {
             {
                 notes.insert(
                     SyncKey::Config(key.clone()),
-                    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5), None),
+                    SyncRecord::for_current_task(LastSyncedMd5Pair::with_same_md5(md5), None),
                 );
             }
         }
-        let theirs = RemoteServices::list(&mut tools.for_other_kind()).await?.services;
+        let theirs = RemoteServices::list(&mut tools.for_other_resource_kind()).await?.services;
         for (service, here) in self.read_local_services(theirs.keys()) {
             let there = theirs
                 .get(&service)
@@ -286,7 +297,7 @@ impl SyncWorker {
                     .is_some_and(|ours| here.with_overrides(at, &ours.instance) == *it)
                 {
                     let agreed =
-                        BaseMd5s::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
+                        LastSyncedMd5Pair::with_same_md5(instance_md5(it.weight, it.enabled, it.metadata.iter()));
                     notes.insert(
                         SyncKey::Persistent(service.clone(), at.clone()),
                         SyncRecord::for_current_task(agreed, None),
@@ -297,36 +308,36 @@ impl SyncWorker {
         Ok(())
     }
 
-    /// Converts the sync records of the task into the sync base for a later export or task. Records of read-only
-    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything that is
-    /// newer locally.
+    /// Returns the last-synced state to keep for a later export or registry sync task. Records of read-only
+    /// namespaces are dropped: a site that was restored from a backup would appear to have changed everything
+    /// that is newer locally.
     fn final_sync_records(&self, notes: BTreeMap<SyncKey, SyncRecord>) -> Vec<(SyncKey, Option<SyncRecord>)> {
-        if self.task.is_read_only || !self.parts.follow.supports_sync_base() {
+        if self.task.is_read_only || !self.services.follow.supports_last_synced_state() {
             return notes.into_keys().map(|about| (about, None)).collect();
         }
-        let shared = self.report().kept.namespaces.clone();
+        let shared = self.lock_report().kept.namespaces.clone();
         let namespaces = shared.iter().map(|id| {
             (
                 SyncKey::Namespace(NamespaceId::new(id)),
-                Some(BaseMd5s::NAMESPACE_EXISTS),
+                Some(LastSyncedMd5Pair::NAMESPACE_EXISTS),
             )
         });
         let others = notes.into_iter().map(|(about, note)| match about {
             SyncKey::Copy(..) => (about, None),
-            _ => (about, note.base_md5s()),
+            _ => (about, note.last_synced_md5s()),
         });
         let registry = self.task.registry_id();
-        let base = |(about, agreed): (_, Option<BaseMd5s>)| {
+        let base = |(about, agreed): (_, Option<LastSyncedMd5Pair>)| {
             (
                 about,
-                agreed.map(|agreed| SyncRecord::from_sync_base(agreed, registry)),
+                agreed.map(|agreed| SyncRecord::from_last_synced_entry(agreed, registry)),
             )
         };
         others.chain(namespaces).map(base).collect()
     }
 
     /// Removes the instances that were synced to the remote registry, as if their applications had stopped.
-    async fn remove_remote_copies(&self) -> Result<()> {
+    async fn remove_remote_mirrored_instances(&self) -> Result<()> {
         let mut pool = RemoteClientPool::default();
         pool.connect(&self.task).await?;
         let services: BTreeSet<ServiceKey> = self
@@ -346,10 +357,10 @@ impl SyncWorker {
                 .get(&service)
                 .cloned()
                 .unwrap_or_default();
-            let mut plan = known.compare(ServiceSyncSnapshot {
+            let mut plan = known.plan_sync(ServiceSyncSnapshot {
                 now_ms: self.now_ms(),
-                there: &there.unwrap_or_default(),
-                here: &LocalInstances::default(),
+                remote: &there.unwrap_or_default(),
+                local: &LocalInstances::default(),
                 rules: self.sync_rules(product),
             });
             plan.writes.retain(|write| write.target == WriteTarget::Copy);
@@ -357,6 +368,6 @@ impl SyncWorker {
             plans.push((service, plan));
         }
         self.apply_remote_changes(&mut pool, plans).await?;
-        claim::release_claim(pool.primary_client()?, self.cluster_id()).await
+        sync_ownership::release_claim(pool.primary_client()?, self.cluster_id()).await
     }
 }

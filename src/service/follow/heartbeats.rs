@@ -5,7 +5,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::time::sleep_until;
 
-use super::error::{Result, isolate_failure};
+use super::error::{Result, isolate_item_failure};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
 use super::services::to_full_instance;
@@ -15,9 +15,11 @@ use domain::follow::{Registered, without_heartbeat_settings};
 use domain::model::{Endpoint, ServiceKey};
 use engine::clock;
 
-/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a synced instance is marked unhealthy.
+/// Heartbeat interval, the same as in the SDKs. After 15 s without a heartbeat, a mirrored instance is marked
+/// unhealthy.
 const HEARTBEAT_INTERVAL: Duration = Duration::from_secs(5);
-/// Number of heartbeats that one connection sends per round. Over a network, this takes a second or two.
+/// Number of heartbeats that one connection sends per heartbeat interval. Over a network, this takes a second
+/// or two.
 const HEARTBEATS_PER_CONNECTION: usize = 100;
 /// Maximum number of connections for heartbeats.
 const WORKERS_MAX: usize = 64;
@@ -30,7 +32,7 @@ impl SyncWorker {
         loop {
             let mut next = clock::now() + HEARTBEAT_INTERVAL;
             if let Err(error) = self.send_all_heartbeats(&mut pool).await {
-                self.record_failure(SyncLoopKind::Beats, &error);
+                self.record_failure(SyncLoopKind::Heartbeats, &error);
                 pool.handle_error(&error);
                 next = next.min(clock::now() + error.backoff());
             }
@@ -39,15 +41,15 @@ impl SyncWorker {
     }
 
     async fn send_all_heartbeats(&self, pool: &mut RemoteClientPool) -> Result<()> {
-        // Let the synced instances expire once another cluster has taken over the sync.
-        let is_displaced = !self.report().displaced_by.is_empty();
+        // Let the mirrored instances expire once another cluster has taken over the registry sync.
+        let is_displaced = !self.lock_report().displaced_by.is_empty();
         let copies: Vec<_> = self.lock_sync_state().instances_synced_to_remote().collect();
         let Some((first, others)) = copies.split_at_checked(1).filter(|_| !is_displaced) else {
-            self.progress().clear_error(SyncLoopKind::Beats);
+            self.lock_progress().clear_error(SyncLoopKind::Heartbeats);
             return Ok(());
         };
         pool.connect(&self.task).await?;
-        // The first heartbeat renews the login if it has expired.
+        // The first heartbeat renews the login to the remote registry if it has expired.
         let product = pool.product;
         self.send_heartbeat_batch(pool.primary_client()?, product, first)
             .await?;
@@ -59,7 +61,7 @@ impl SyncWorker {
             sent.push(self.send_heartbeat_batch(client, product, part));
         }
         join_all(sent).await.into_iter().collect::<Result<()>>()?;
-        self.record_progress(SyncLoopKind::Beats);
+        self.record_progress(SyncLoopKind::Heartbeats);
         Ok(())
     }
 
@@ -71,7 +73,7 @@ impl SyncWorker {
     ) -> Result<()> {
         for (service, endpoint) in copies {
             if let Err(error) =
-                isolate_failure(self.send_heartbeat(client, product, service, endpoint).await)?
+                isolate_item_failure(self.send_heartbeat(client, product, service, endpoint).await)?
             {
                 let failure = format!("{endpoint}: {error}");
                 self.lock_sync_state().set_service_failure(service, Some(failure));
@@ -87,20 +89,21 @@ impl SyncWorker {
         service: &ServiceKey,
         endpoint: &Endpoint,
     ) -> Result<()> {
-        let _beating = self.beating.read().await;
+        let _beating = self.heartbeat_lock.read().await;
         let known = {
             let memory = self.lock_sync_state();
             let copy = memory
                 .services
                 .get(service)
-                .and_then(|it| it.remote_copy(endpoint));
-            // The synced instance may have been removed since this round began.
+                .and_then(|it| it.mirrored_instance(endpoint));
+            // The mirrored instance may have been removed since this round began.
             let Some(copy) = copy else { return Ok(()) };
             copy.cloned()
         };
-        let discovery = &self.parts.registry.discovery;
+        let discovery = &self.services.registry.discovery;
         let seen = discovery.with_registry(|registry, _| registry.instance(service, endpoint));
-        // A synced instance must be removed when its source instance is gone, even while the sync is paused.
+        // A mirrored instance must be removed when its source instance is gone, even while the registry sync
+        // is paused.
         let Some(seen) = seen.filter(|seen| !seen.is_copy) else {
             return Ok(());
         };
@@ -116,7 +119,7 @@ impl SyncWorker {
             to_full_instance(service, endpoint, &content, true),
         );
         self.add_sync_marker(&mut copy);
-        // A heartbeat would mark the synced instance healthy again.
+        // Send no heartbeat for an unhealthy mirrored instance: it would become healthy again.
         if !(content.healthy && client.send_heartbeat(id.as_public_str(), &copy, product).await?) {
             client.register_instance(id.as_public_str(), &copy).await?;
         }

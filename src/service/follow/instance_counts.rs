@@ -1,4 +1,5 @@
-//! Instance counts. They are kept per service, so that a change does not require a full recount.
+//! Instance counts for the registry sync report. They are kept per service, so that a change does not require
+//! a full recount.
 
 use std::collections::HashMap;
 
@@ -10,16 +11,16 @@ use domain::naming::LocalInstances;
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct InstanceCounts {
     /// Number of instances that were synced from the remote registry.
-    pub(super) copies: u64,
+    pub(super) synced: u64,
     /// Number of instances that applications have registered in this cluster.
-    pub(super) here: u64,
+    pub(super) local: u64,
     /// Number of instances that applications have registered in the remote registry.
-    pub(super) there: u64,
+    pub(super) remote: u64,
     /// Number of local persistent instances.
     pub(super) persistent: u64,
 }
 
-/// The counts of all services.
+/// The instance counts of all services.
 #[derive(Debug, Default)]
 pub(super) struct ServiceInstanceCounts {
     services: HashMap<ServiceKey, InstanceCounts>,
@@ -27,12 +28,12 @@ pub(super) struct ServiceInstanceCounts {
 }
 
 impl ServiceInstanceCounts {
-    /// Recounts a service.
+    /// Recounts the instances of a service.
     pub(super) fn recount_service(&mut self, service: &ServiceKey, ours: &LocalInstances, plan: &SyncPlan) {
         let now = InstanceCounts {
-            copies: ours.copies.len() as u64,
-            here: ours.clients.len() as u64,
-            there: plan.applications as u64,
+            synced: ours.copies.len() as u64,
+            local: ours.clients.len() as u64,
+            remote: plan.applications as u64,
             persistent: ours.persistent.len() as u64,
         };
         let before = match now == InstanceCounts::default() {
@@ -41,13 +42,13 @@ impl ServiceInstanceCounts {
         };
         let before = before.unwrap_or_default();
         let total = &mut self.total;
-        total.copies = total.copies + now.copies - before.copies;
-        total.here = total.here + now.here - before.here;
-        total.there = total.there + now.there - before.there;
+        total.synced = total.synced + now.synced - before.synced;
+        total.local = total.local + now.local - before.local;
+        total.remote = total.remote + now.remote - before.remote;
         total.persistent = total.persistent + now.persistent - before.persistent;
     }
 
-    /// The totals over all services.
+    /// The instance totals over all services.
     pub(super) fn total(&self) -> InstanceCounts {
         self.total
     }

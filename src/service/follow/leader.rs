@@ -1,4 +1,4 @@
-//! Starts and stops the sync on this node as leadership changes.
+//! Starts and stops the registry sync on this node as leadership changes.
 //!
 //! Only the leader syncs. A partitioned node may believe for some time that it is still the leader. It therefore stops
 //! when it has not heard from a quorum for [`HANDOVER_WAIT`], and its successor waits equally long after its election.
@@ -21,14 +21,16 @@ use engine::clock;
 
 /// Time after which a node without a quorum stops syncing, and for which a new leader waits before it starts.
 const HANDOVER_WAIT: Duration = Duration::from_secs(5);
-/// Interval at which this node checks whether it is the leader, and whether the task has changed.
+/// Interval at which this node checks whether it is the leader, and whether the registry sync task has
+/// changed.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
-/// Interval at which other nodes read the task for their metrics.
+/// Interval at which other nodes read the registry sync task for their metrics.
 const METRICS_READ_INTERVAL: Duration = Duration::from_secs(5);
-/// Interval at which the leader polls for a task while there is none.
+/// Interval at which the leader polls for a registry sync task while there is none.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(2);
 
-/// Runs the sync whenever this node is the leader and there is a sync task. Runs until it is cancelled.
+/// Runs the sync whenever this node is the leader and there is a registry sync task. Runs until it is
+/// cancelled.
 pub async fn run(parts: Arc<SyncDependencies>) {
     let mut leads_since: Option<Instant> = None;
     let mut confirmed = None;
@@ -40,7 +42,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
             leads_since = None;
             if now >= read + METRICS_READ_INTERVAL {
                 read = now;
-                drop(read_task(&parts).await);
+                drop(read_sync_task(&parts).await);
             }
             continue;
         }
@@ -48,7 +50,7 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         if now < since + HANDOVER_WAIT {
             continue;
         }
-        let Some((task, report)) = read_task(&parts).await else {
+        let Some((task, report)) = read_sync_task(&parts).await else {
             confirmed = None;
             sleep(IDLE_POLL_INTERVAL).await;
             continue;
@@ -57,11 +59,12 @@ pub async fn run(parts: Arc<SyncDependencies>) {
         let Some(follower) = SyncWorker::open(&parts, task, report, is_confirmed).await else {
             continue;
         };
-        // `resume --remove` confirms first. A paused sync must not consume that confirmation.
+        // `rnacos follow resume --remove` confirms pending deletions before it resumes the registry sync, so
+        // a paused sync must not consume the confirmation.
         if follower.task.phase == SyncPhase::Running {
             confirmed = Some(follower.task.confirmed);
         }
-        tracing::info!(url = %follower.task.public_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
+        tracing::info!(url = %follower.task.redacted_url(), phase = follower.task.phase.as_str(), "started sync with the remote registry");
         // Boxed, because the compiler cannot prove that such a large future is `Send`.
         let work: Pin<Box<dyn Future<Output = ()> + Send>> = Box::pin(Arc::clone(&follower).run_sync_loops());
         tokio::select! {
@@ -79,13 +82,14 @@ fn is_leader(parts: &SyncDependencies) -> bool {
     parts.follow.log.consensus().status().leads()
 }
 
-/// The task and its newest report; `None` if there is none or it cannot be read at the moment.
-async fn read_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
+/// The registry sync task and its latest progress report; `None` if there is none or it cannot be read at the
+/// moment.
+async fn read_sync_task(parts: &Arc<SyncDependencies>) -> Option<(SyncTask, SyncReport)> {
     let follow = Arc::clone(&parts.follow);
     let read = parts
         .follow
         .task_failures
-        .check_blocking(move || follow.task_and_report());
+        .run_blocking(move || follow.task_and_report());
     read.await.flatten()
 }
 
@@ -104,9 +108,9 @@ async fn wait_for_quorum_loss(parts: &SyncDependencies) {
 }
 
 impl SyncWorker {
-    /// Completes when the task has changed.
+    /// Completes when the registry sync task has changed.
     async fn wait_for_task_change(&self) {
-        while read_task(&self.parts)
+        while read_sync_task(&self.services)
             .await
             .is_none_or(|(task, _)| task == self.task)
         {
@@ -117,9 +121,9 @@ impl SyncWorker {
     async fn run_sync_loops(self: Arc<Self>) {
         match self.task.phase {
             SyncPhase::Running => {
-                let _recording = self.parts.follow.changes.start_recording();
-                // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are cancelled with
-                // this one.
+                let _recording = self.services.follow.changes.start_recording();
+                // Spawned as separate tasks, because comparing long lists is CPU-intensive. They are
+                // cancelled with the parent task.
                 let mut tasks = JoinSet::new();
                 tasks.spawn(run_sync_loop::<RemoteConfigs>(
                     Arc::clone(&self),
@@ -130,10 +134,10 @@ impl SyncWorker {
                     self.confirmed.instances,
                 ));
                 let (checking, seldom) = (Arc::clone(&self), Arc::clone(&self));
-                tasks.spawn(async move { checking.run_checks().await });
-                tasks.spawn(async move { seldom.run_slow_sync().await });
+                tasks.spawn(async move { checking.run_consistency_checks().await });
+                tasks.spawn(async move { seldom.run_periodic_sync().await });
                 tokio::select! {
-                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "sync task failed; restarting it"),
+                    Some(Err(error)) = tasks.join_next() => tracing::error!(%error, "registry sync task failed; restarting it"),
                     () = Box::pin(self.run_heartbeats()) => {}
                     () = self.report_periodically() => {}
                 }

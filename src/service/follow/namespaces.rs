@@ -1,9 +1,9 @@
-//! Syncs namespaces. A namespace that is new on either side is created on the other. None is ever deleted, because that
-//! would remove its rules and permissions.
+//! Syncs namespaces. A namespace that is new in either registry is created in the other. None is ever
+//! deleted, because that would remove its rules and permissions.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::error::{Result, SyncError, isolate_failure};
+use super::error::{Result, SyncError, isolate_item_failure};
 use super::sync_state::FailureCategory;
 use super::worker::SyncWorker;
 use crate::service::base::caller::Caller;
@@ -14,28 +14,28 @@ use engine::error::Error;
 impl SyncWorker {
     /// The namespaces to sync, sorted. A deleted or empty namespace stays in the list, because its contents outlive it.
     pub(super) async fn sync_namespaces(&self, client: &mut Client) -> Result<Vec<NamespaceId>> {
-        // Several loops call this function. The lock prevents one from creating a namespace that another has just seen
-        // deleted.
+        // Several loops call this function. The lock prevents one loop from recreating a namespace that
+        // another loop has just seen deleted.
         let _alone = self.comparing_namespaces.lock().await;
         let listed = client.namespaces().await?.into_iter();
         let mut theirs: BTreeMap<_, _> = listed.map(|one| (NamespaceId::new(&one.id), one)).collect();
         let is_wanted = |id: &NamespaceId| self.task.includes_namespace(id) && !id.is_default();
         theirs.retain(|id, _| is_wanted(id));
-        let ours = self.parts.namespaces.all().into_iter();
+        let ours = self.services.namespaces.all().into_iter();
         let mut ours: BTreeMap<_, _> = ours.map(|one| (one.id.clone(), one)).collect();
         ours.retain(|id, _| is_wanted(id));
         let created: BTreeSet<NamespaceId> = theirs.keys().chain(ours.keys()).cloned().collect();
-        let before = self.report().kept.namespaces.clone();
+        let before = self.lock_report().kept.namespaces.clone();
         let (mut on_both, mut failures) = (BTreeSet::new(), Vec::new());
         for id in &created {
             let was_on_both = before.contains(id.as_str()) && !self.task.is_read_only;
-            let deleted = |why: &str| Err(SyncError::NeedsOperator(why.to_owned()));
+            let deleted = |reason: &str| Err(SyncError::NeedsOperator(reason.to_owned()));
             let done = match (theirs.get(id), ours.get(id)) {
-                (Some(_), None) if was_on_both => deleted("deleted locally, but kept in the remote registry"),
-                (None, Some(_)) if was_on_both => deleted("deleted in the remote registry, but kept locally"),
+                (Some(_), None) if was_on_both => deleted("the namespace was deleted locally, but kept in the remote registry"),
+                (None, Some(_)) if was_on_both => deleted("the namespace was deleted in the remote registry, but kept locally"),
                 (Some(there), None) => self.create_local_namespace(client, id, there).await,
                 (None, Some(here)) if !self.task.is_read_only => {
-                    let made = client.add_namespace(id.as_str(), &here.name, &here.description);
+                    let made = client.create_namespace(id.as_str(), &here.name, &here.description);
                     made.await.map_err(SyncError::from)
                 }
                 _ => Ok(()),
@@ -44,12 +44,12 @@ impl SyncWorker {
                 on_both.insert(id.as_str().to_owned());
             }
             failures.extend(
-                isolate_failure(done)?
+                isolate_item_failure(done)?
                     .err()
                     .map(|error| format!("namespace {id}: {error}")),
             );
         }
-        self.report().kept.namespaces = on_both;
+        self.lock_report().kept.namespaces = on_both;
         if self.task.is_read_only {
             let named = self.task.namespaces.iter();
             let missing = named.filter(|id| is_wanted(id) && !theirs.contains_key(id));
@@ -85,8 +85,8 @@ impl SyncWorker {
                 continue;
             }
             match client.config_count(id.as_public_str()).await {
-                // Nacos rejects every request for some IDs.
-                Err(ClientError::Refused(why)) => failures.push(format!("namespace {id}: {why}")),
+                // Nacos rejects every request for some namespace IDs.
+                Err(ClientError::Refused(reason)) => failures.push(format!("namespace {id}: {reason}")),
                 Err(error) => return Err(error.into()),
                 Ok(_) => self.lock_sync_state().namespaces.extend([id]),
             }
@@ -100,15 +100,15 @@ impl SyncWorker {
         id: &NamespaceId,
         listed: &client::Namespace,
     ) -> Result<()> {
-        // The list of Nacos 1 has no descriptions.
+        // The namespace list of Nacos 1 has no descriptions.
         let described = client.namespaces_with_descriptions().await?;
         let there = described.iter().find(|one| one.id == listed.id).unwrap_or(listed);
-        let (namespaces, caller) = (&self.parts.namespaces, Caller::registry_sync());
+        let (namespaces, caller) = (&self.services.namespaces, Caller::registry_sync());
         match namespaces
             .create(id.as_str(), &there.name, &there.description, &caller)
             .await
         {
-            // An operator may have created it concurrently.
+            // An operator may have created the namespace concurrently.
             Ok(()) | Err(Error::NamespaceTaken { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
@@ -117,8 +117,8 @@ impl SyncWorker {
     /// The namespaces with local configs or services. Applications can use an implicit namespace, which was never
     /// created.
     pub(super) fn local_namespaces_in_use(&self) -> Vec<NamespaceId> {
-        let mut used = self.parts.configs.state.config_namespaces();
-        let discovery = &self.parts.registry.discovery;
+        let mut used = self.services.configs.state.config_namespaces();
+        let discovery = &self.services.registry.discovery;
         discovery.with_registry(|registry, _| used.extend(registry.listed_namespaces()));
         used
     }
@@ -129,15 +129,15 @@ impl SyncWorker {
             return Ok(());
         }
         let created = client.namespaces().await?;
-        let found = client.implicit_namespaces(&created).await?;
+        let found = client.find_implicit_namespaces(&created).await?;
         let mut memory = self.lock_sync_state();
         memory
             .namespaces
             .extend(found.ids.iter().map(|id| NamespaceId::new(id)));
         let gap = found
-            .gap
-            .map(|why| format!("namespaces that are in use but were never created: {why}"));
-        memory.set_failures(FailureCategory::Uncreated, Vec::from_iter(gap));
+            .incomplete_reason
+            .map(|reason| format!("namespaces that are in use but were never created: {reason}"));
+        memory.set_failures(FailureCategory::ImplicitNamespaces, Vec::from_iter(gap));
         Ok(())
     }
 }

@@ -1,4 +1,4 @@
-//! Tracks the progress of the sync loops, and reports it to all nodes.
+//! Tracks the progress of the registry sync loops, and reports it to all nodes.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,11 +13,12 @@ use crate::service::base::caller::Caller;
 use crate::service::base::failure_log::FailureLog;
 use engine::clock;
 
-/// Time without progress after which a loop counts as stalled.
+/// Time without progress after which a registry sync loop counts as stalled.
 const STALL_THRESHOLD: Duration = Duration::from_secs(5);
-/// Interval of the reports.
+/// Interval at which registry sync progress is reported.
 const REPORT_INTERVAL: Duration = Duration::from_secs(10);
-/// Report interval before the first comparison has finished, and when a problem appears or clears.
+/// Shorter progress report interval, used before the first comparison of the registries has finished, and
+/// when a problem appears or clears.
 const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Identifies a sync loop.
@@ -25,54 +26,54 @@ const URGENT_REPORT_INTERVAL: Duration = Duration::from_secs(1);
 pub(super) enum SyncLoopKind {
     Instances,
     Configs,
-    Beats,
-    Ending,
+    Heartbeats,
+    Finish,
 }
 
-/// Progress of the sync loops.
+/// Progress of the registry sync loops.
 #[derive(Debug, Default)]
-pub(super) struct Progress {
-    /// When each copying loop last made progress. The first listing may take long, so a loop has no entry until it is
-    /// complete.
-    moved: BTreeMap<SyncLoopKind, Instant>,
+pub(super) struct SyncProgress {
+    /// When each sync loop last made progress. The first listing may take long, so a loop has no entry until
+    /// it is complete.
+    last_progress: BTreeMap<SyncLoopKind, Instant>,
     errors: BTreeMap<SyncLoopKind, SyncError>,
 }
 
-impl Progress {
-    /// Clears the error of an idle loop.
+impl SyncProgress {
+    /// Clears the error of an idle sync loop.
     pub(super) fn clear_error(&mut self, part: SyncLoopKind) {
         self.errors.remove(&part);
     }
 }
 
 impl SyncWorker {
-    /// Records that the remote registry has responded, and that a loop has completed its pending work.
+    /// Records that the remote registry has responded, and that a sync loop has completed its pending work.
     pub(super) fn record_progress(&self, part: SyncLoopKind) {
-        self.report().heard_ms = clock::wall_ms();
-        let mut progress = self.progress();
+        self.lock_report().heard_ms = clock::wall_ms();
+        let mut progress = self.lock_progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.moved.insert(part, clock::now());
+            progress.last_progress.insert(part, clock::now());
         }
         if progress.errors.remove(&part).is_some() && progress.errors.is_empty() {
-            tracing::info!(url = %self.task.public_url(), "sync with the remote registry has recovered");
+            tracing::info!(url = %self.task.redacted_url(), "sync with the remote registry has recovered");
         }
     }
 
-    /// Records why a loop currently cannot continue.
+    /// Records why a sync loop currently cannot continue.
     pub(super) fn record_failure(&self, part: SyncLoopKind, error: &SyncError) {
-        let mut progress = self.progress();
+        let mut progress = self.lock_progress();
         if matches!(part, SyncLoopKind::Instances | SyncLoopKind::Configs) {
-            progress.moved.entry(part).or_insert_with(clock::now);
+            progress.last_progress.entry(part).or_insert_with(clock::now);
         }
         if !progress.errors.values().any(|known| known == error) {
-            tracing::warn!(url = %self.task.public_url(), "failed to sync with the remote registry: {error}");
+            tracing::warn!(url = %self.task.redacted_url(), "failed to sync with the remote registry: {error}");
         }
         progress.errors.insert(part, error.clone());
     }
 
-    /// Periodically reports the progress of this node to all nodes.
+    /// Periodically reports the registry sync progress to all nodes.
     pub(super) async fn report_periodically(&self) {
-        let failures = FailureLog::new("storing the sync progress");
+        let failures = FailureLog::new("storing the registry sync progress");
         let mut stored: Option<(SyncReport, Instant)> = None;
         loop {
             let reporting = self.reporting.lock().await;
@@ -84,9 +85,9 @@ impl SyncWorker {
             };
             if !stored.as_ref().is_some_and(is_known) {
                 if report.standstill_ms > 0 && stored.as_ref().is_some_and(|(it, _)| it.standstill_ms == 0) {
-                    tracing::warn!(url = %self.task.public_url(), "sync with the remote registry has stalled");
+                    tracing::warn!(url = %self.task.redacted_url(), "sync with the remote registry has stalled");
                 }
-                if failures.check(self.store_report(&report).await).is_some() {
+                if failures.record_result(self.store_report(&report).await).is_some() {
                     stored = Some((report, clock::now()));
                 }
             }
@@ -95,21 +96,21 @@ impl SyncWorker {
         }
     }
 
-    /// Builds an up-to-date report.
+    /// Builds an up-to-date sync progress report.
     pub(super) fn current_report(&self) -> SyncReport {
-        let mut report = self.report().clone();
+        let mut report = self.lock_report().clone();
         {
             let memory = self.lock_sync_state();
             report.copies_there = memory.instances_synced_to_remote().count() as u64;
             report.failures = memory.failures(NAMES_MAX);
         }
-        let progress = self.progress();
+        let progress = self.lock_progress();
         let needs_operator = |error: &&SyncError| matches!(error, SyncError::NeedsOperator(_));
         let worst = progress.errors.values().find(needs_operator);
         report.needs_operator = worst.is_some();
         let error = worst.or(progress.errors.values().next());
         report.error = error.map(ToString::to_string).unwrap_or_default();
-        let longest = progress.moved.values().map(Instant::elapsed).max();
+        let longest = progress.last_progress.values().map(Instant::elapsed).max();
         let standstill = longest
             .filter(|time| *time >= STALL_THRESHOLD)
             .unwrap_or_default();
@@ -120,7 +121,7 @@ impl SyncWorker {
     pub(super) async fn store_report(&self, report: &SyncReport) -> Result<()> {
         let edit = SyncEdit::Report(report.to_stored().into());
         Ok(self
-            .parts
+            .services
             .follow
             .apply_sync_edit(edit, &Caller::registry_sync())
             .await?)

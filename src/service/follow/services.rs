@@ -1,4 +1,4 @@
-//! Reads the services of both sides.
+//! Reads the services of both registries.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -54,8 +54,8 @@ impl SyncWorker {
             let id = service.namespace_id();
             let key = (id.as_public_str(), service.group(), service.name());
             read.push(match client.all_service_instances(key, product).await {
-                Err(ClientError::Refused(why)) => {
-                    self.lock_sync_state().set_service_failure(service, Some(why));
+                Err(ClientError::Refused(reason)) => {
+                    self.lock_sync_state().set_service_failure(service, Some(reason));
                     None
                 }
                 listed => Some(self.partition_by_kind(client, service, listed?).await?),
@@ -73,7 +73,8 @@ impl SyncWorker {
     ) -> Result<RemoteService> {
         let mut there = RemoteService::default();
         let Some(first) = listed.first().filter(|_| service.is_storable()) else {
-            // An empty service may later be used for the other kind of instance.
+            // Forget whether an empty service was ephemeral or persistent: its next instance may be of either
+            // kind.
             self.lock_sync_state().kinds.remove(service);
             return Ok(there);
         };
@@ -84,7 +85,7 @@ impl SyncWorker {
             Some(is_ephemeral) => is_ephemeral,
             None => {
                 let id = service.namespace_id();
-                let Some(is_ephemeral) = client.is_ephemeral(id.as_public_str(), first).await? else {
+                let Some(is_ephemeral) = client.probe_service_ephemeral(id.as_public_str(), first).await? else {
                     // The service has been deleted in the meantime.
                     return Ok(there);
                 };
@@ -98,17 +99,17 @@ impl SyncWorker {
                 continue;
             }
             let is_ephemeral = one.ephemeral.unwrap_or(is_ephemeral);
-            let (registered, made) = self.parse_remote_instance(one);
+            let (registered, origin) = self.parse_remote_instance(one);
             match is_ephemeral {
                 true => there.ephemeral.push(RemoteInstance {
                     endpoint,
                     registered,
-                    made,
+                    origin,
                 }),
                 false => drop(there.persistent.insert(endpoint, registered)),
             }
         }
-        // Servers list the same instances in a different order each time.
+        // Sort the instances, because servers list them in a different order each time.
         there
             .ephemeral
             .sort_by(|one, other| one.endpoint.cmp(&other.endpoint));
@@ -118,12 +119,12 @@ impl SyncWorker {
     /// Returns a remote instance without the sync marker in its metadata, and its origin.
     pub(super) fn parse_remote_instance(&self, instance: FullInstance) -> (Registered, InstanceOrigin) {
         let mut metadata = instance.metadata;
-        let made = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
-            _ if instance.is_copy => InstanceOrigin::ByAnother,
+        let created = match metadata.remove(SYNC_MARKER_METADATA_KEY) {
+            _ if instance.is_copy => InstanceOrigin::ByOtherCluster,
             None => InstanceOrigin::ByApplication,
             Some(ended) if ended.is_empty() => InstanceOrigin::ByApplication,
-            Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByUs,
-            Some(_) => InstanceOrigin::ByAnother,
+            Some(cluster) if cluster == self.cluster_id() => InstanceOrigin::ByThisCluster,
+            Some(_) => InstanceOrigin::ByOtherCluster,
         };
         let content = Instance {
             weight: if instance.weight.is_finite() {
@@ -138,7 +139,7 @@ impl SyncWorker {
             instance: Arc::new(content),
             healthy: instance.healthy,
         };
-        (registered, made)
+        (registered, created)
     }
 
     /// The local state of these services, including the owners of their instances.
@@ -149,7 +150,7 @@ impl SyncWorker {
         let mut found = BTreeMap::new();
         let names: Vec<&ServiceKey> = names.into_iter().collect();
         for part in names.chunks(READ_BATCH_SIZE) {
-            self.parts.registry.discovery.with_registry(|registry, _| {
+            self.services.registry.discovery.with_registry(|registry, _| {
                 for name in part {
                     found.insert((*name).clone(), registry.local_instances(name));
                 }
@@ -162,7 +163,7 @@ impl SyncWorker {
     pub(super) fn list_local_services(&self) -> BTreeMap<ServiceKey, LocalInstances> {
         let mut found = BTreeMap::new();
         let mut after: Option<ServiceKey> = None;
-        let discovery = &self.parts.registry.discovery;
+        let discovery = &self.services.registry.discovery;
         loop {
             let count = discovery.with_registry(|registry, _| {
                 let names = registry.services(after.as_ref()).take(READ_BATCH_SIZE);
@@ -192,11 +193,11 @@ pub(super) fn has_sync_marker(instance: &FullInstance, cluster: &str) -> bool {
     instance
         .metadata
         .get(SYNC_MARKER_METADATA_KEY)
-        .is_some_and(|made| made == cluster)
+        .is_some_and(|created| created == cluster)
 }
 
-/// Replaces the sync marker in the metadata with one that shows that the synced instance was removed.
-pub(super) fn set_removed_marker(copy: &mut FullInstance) {
+/// Replaces the sync marker in the metadata with one that shows that the mirrored instance was removed.
+pub(super) fn mark_mirror_as_removed(copy: &mut FullInstance) {
     copy.metadata
         .insert(SYNC_MARKER_METADATA_KEY.to_owned(), String::new());
 }

@@ -1,23 +1,23 @@
-//! Checks that run before a sync task is started or changed.
+//! Checks that run before a registry sync task is started or changed.
 
 use std::sync::Arc;
 
 use super::preview::{Preview, preview};
 use super::{
-    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, claim, is_same_cluster, pool, site,
+    RegistrySync, SyncDependencies, SyncEdit, SyncReport, SyncTask, sync_ownership, is_same_cluster, pool, site_replication,
 };
 use crate::service::base::caller::Caller;
 use client::Client;
-use domain::follow::{SyncEditRejection, address_to_store};
+use domain::follow::{SyncEditRejection, normalize_registry_address};
 use domain::state::Feature;
 use engine::error::{Error, Result};
 
-/// Options for starting a sync.
+/// Options for starting a registry sync task.
 #[derive(Clone, Copy, Debug)]
 pub struct SyncOptions {
     /// Whether to take over from another cluster that is syncing with the registry.
     pub take_over: bool,
-    /// Whether to ignore the sync base of earlier imports, exports and tasks.
+    /// Whether to ignore the last-synced state recorded by earlier imports, exports and registry sync tasks.
     pub ignores_base: bool,
 }
 
@@ -25,7 +25,7 @@ impl SyncDependencies {
     /// Lists the initial writes that [`SyncDependencies::start_sync`] would make, without making them.
     ///
     /// # Errors
-    /// As [`SyncDependencies::start_sync`].
+    /// Same as [`SyncDependencies::start_sync`].
     pub async fn preview(self: Arc<Self>, mut task: SyncTask, options: SyncOptions) -> Result<Preview> {
         self.follow.validate_task(&mut task, options, true).await?;
         Ok(Box::pin(preview(&self, &mut task, options.ignores_base)).await?)
@@ -34,8 +34,8 @@ impl SyncDependencies {
     /// Starts syncing with a remote registry, or changes the options of the running sync.
     ///
     /// # Errors
-    /// The remote registry does not respond or is synced by another cluster, or this cluster already syncs with a
-    /// different registry; otherwise as for any write.
+    /// The remote registry does not respond or is synced by another cluster, this cluster already syncs with
+    /// a different registry, or the Raft write fails.
     pub async fn start_sync(
         self: Arc<Self>,
         mut task: SyncTask,
@@ -45,7 +45,7 @@ impl SyncDependencies {
         self.follow.validate_task(&mut task, options, true).await?;
         if !task.is_read_only {
             let planned = Box::pin(preview(&self, &mut task, options.ignores_base)).await?;
-            let (url, writes) = (task.public_url(), planned.there.len());
+            let (url, writes) = (task.redacted_url(), planned.there.len());
             tracing::info!(
                 url,
                 writes,
@@ -59,46 +59,47 @@ impl SyncDependencies {
 }
 
 impl RegistrySync {
-    /// Validates and completes a task. Unless it is a dry run, this also writes this cluster's marker to the remote
-    /// registry.
+    /// Validates a sync task and fills in its derived fields. Unless it is a dry run, this also writes this
+    /// cluster's marker to the remote registry.
     async fn validate_task(&self, task: &mut SyncTask, options: SyncOptions, is_dry_run: bool) -> Result<()> {
         self.log
-            .require_feature(Feature::Sync, "syncing with another registry needs")?;
-        let url = address_to_store(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
+            .require_feature(Feature::Sync, "registry sync tasks")?;
+        let url = normalize_registry_address(&task.url).map_err(|error| Error::Invalid(error.to_string()))?;
         task.url = url.into();
         if task.requires_feature_level_4() {
-            let what = "syncing with multiple addresses or with decryption needs";
+            let what = "registry sync tasks with multiple addresses or with decryption";
             self.log.require_feature(Feature::SyncOptions, what)?;
         }
-        // Nothing may be written to the remote registry if this cluster rejects the task.
+        // Nothing may be written to the remote registry if this cluster rejects the sync task.
         self.log.catch_up().await?;
         let before = self.task_and_report()?;
         if let Some((before, _)) = &before {
-            // The state machine compares full URLs, and version 0.3 may have stored this one with credentials.
-            if before.public_url() == *task.url {
+            // The state machine compares full URLs, and version 0.3 may have stored the remote registry's URL
+            // with credentials.
+            if before.redacted_url() == *task.url {
                 task.url.clone_from(&before.url);
             }
             let replaced = before.check_replacement(task, self.state.has_feature(Feature::SyncOptions));
-            replaced.map_err(|refusal| Error::Invalid(refusal.to_string()))?;
+            replaced.map_err(|rejection| Error::Invalid(rejection.to_string()))?;
             if is_dry_run {
                 task.bases.clone_from(&before.bases);
             }
         }
         let moved = before.filter(|(before, _)| before.url != task.url);
-        let mut known = moved.map(|(_, report)| self.stored_identity(task, &report));
+        let mut known = moved.map(|(_, report)| self.stored_remote_identity(task, &report));
         let mut is_moved = known.is_some();
         for url in task.urls() {
             let mut client = pool::new_remote_client(task, url)?;
-            let found = self.query_identity(&mut client, task).await?;
+            let found = self.query_remote_identity(&mut client, task).await?;
             match known.as_deref() {
                 Some(known) if known == found || known.is_empty() => {}
                 Some(_) if is_moved => return Err(Error::Invalid(SyncEditRejection::Busy.to_string())),
                 Some(_) => {
-                    let why = format!("{url} is not a node of the same registry as the first address");
-                    return Err(Error::Invalid(why));
+                    let reason = format!("{url} is not a node of the same registry as the first address");
+                    return Err(Error::Invalid(reason));
                 }
                 None if task.is_read_only => known = Some(found),
-                None if is_dry_run => known = Some(self.check_claimable(found, options.take_over)?),
+                None if is_dry_run => known = Some(self.check_takeover_allowed(found, options.take_over)?),
                 None => known = Some(self.replace_claim(&mut client, found, options.take_over).await?),
             }
             is_moved = false;
@@ -108,7 +109,7 @@ impl RegistrySync {
 
     /// The identity of the remote registry: the cluster ID of another site, or else the marker that this cluster has
     /// written.
-    fn stored_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
+    fn stored_remote_identity(&self, task: &SyncTask, report: &SyncReport) -> String {
         match task.is_read_only {
             true => report.kept.site.clone(),
             false => self.node.cluster_id().to_owned(),
@@ -116,10 +117,10 @@ impl RegistrySync {
     }
 
     /// The identity of the remote registry, as reported by one of its nodes.
-    async fn query_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
+    async fn query_remote_identity(&self, client: &mut Client, task: &SyncTask) -> Result<String> {
         let own = self.node.cluster_id();
         if task.is_read_only {
-            let checked = site::check_source_site(client, task, own).await;
+            let checked = site_replication::check_source_cluster(client, task, own).await;
             return checked.map_err(|error| Error::Invalid(error.to_string()));
         }
         if is_same_cluster(client, own).await {
@@ -128,11 +129,12 @@ impl RegistrySync {
                 task.address()
             )));
         }
-        Ok(claim::claiming_cluster(client).await?.unwrap_or_default())
+        Ok(sync_ownership::claiming_cluster(client).await?.unwrap_or_default())
     }
 
-    /// Returns `other`, the claim of another cluster on the remote registry, if this cluster may replace it.
-    fn check_claimable(&self, other: String, take_over: bool) -> Result<String> {
+    /// Checks that this cluster may replace `other`, another cluster's claim on the remote registry, and
+    /// returns that claim.
+    fn check_takeover_allowed(&self, other: String, take_over: bool) -> Result<String> {
         if other.is_empty() || other == self.node.cluster_id() || take_over {
             return Ok(other);
         }
@@ -145,8 +147,8 @@ impl RegistrySync {
     /// Replaces the claim `other` in the remote marker config with that of this cluster, and returns the new claim.
     async fn replace_claim(&self, client: &mut Client, other: String, take_over: bool) -> Result<String> {
         let own = self.node.cluster_id();
-        if self.check_claimable(other, take_over)? != own {
-            claim::claim_registry(client, own).await?;
+        if self.check_takeover_allowed(other, take_over)? != own {
+            sync_ownership::claim_registry(client, own).await?;
         }
         Ok(own.to_owned())
     }

@@ -15,21 +15,22 @@ use tokio::task::JoinSet;
 use tokio::time::{sleep, sleep_until};
 
 use super::error::Result;
-use super::pending::{LocalChanges, PendingNames};
+use super::pending_changes::{LocalChanges, ChangedKeySet};
 use super::pool::RemoteClientPool;
 use super::progress::SyncLoopKind;
-use super::relisting::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
-use super::watch::{RemoteWatch, WatchableKey};
+use super::full_listing::{REMOVAL_RELIST_DELAY, RelistDelays, RelistSchedule};
+use super::watch::{RemoteChangeWatcher, WatchableKey};
 use super::worker::SyncWorker;
 use domain::model::NamespaceId;
 use engine::clock;
 
-/// Interval at which the loop polls for new names and for competing clusters.
+/// Interval at which the remote registry is polled for new configs or services, and for another cluster
+/// syncing with it.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
-/// Delay after a comparison, so that bursts of changes are copied in one batch.
+/// Delay after each comparison of the two registries, so that bursts of changes are copied in one batch.
 const BATCH_DELAY: Duration = Duration::from_millis(30);
 
-/// What a comparison covers.
+/// The resources that one comparison of the two registries covers.
 pub(super) enum ComparisonScope<K> {
     /// Everything, after a full listing. Contains the number of removals that an operator has confirmed.
     Listed(u64),
@@ -41,66 +42,67 @@ pub(super) enum ComparisonScope<K> {
 
 /// Result of polling the remote registry.
 pub(super) struct PollResult<K> {
-    /// Names that must be read and compared.
+    /// Configs or services that have changed remotely, and must be read again and compared.
     pub(super) changed: Vec<K>,
-    /// Names that must only be compared, because an action is due.
+    /// Configs or services with a sync action due. They are compared without being read again.
     pub(super) due: Vec<K>,
     /// Whether a full listing is needed to find out what has changed.
     pub(super) wants_list: bool,
-    /// Whether removals are waiting for another listing.
+    /// Whether deletions are waiting to be confirmed by another full listing.
     pub(super) is_removing: bool,
 }
 
 /// The connections and state that a sync loop uses.
 pub(super) struct SyncContext<K> {
-    pub(super) follower: Arc<SyncWorker>,
+    pub(super) worker: Arc<SyncWorker>,
     pub(super) pool: RemoteClientPool,
-    pub(super) watch: Arc<RemoteWatch<K>>,
+    pub(super) watch: Arc<RemoteChangeWatcher<K>>,
     /// The synced namespaces.
     pub(super) namespaces: Vec<NamespaceId>,
 }
 
 impl<K: WatchableKey> SyncContext<K> {
-    pub(super) fn new(follower: Arc<SyncWorker>) -> SyncContext<K> {
+    pub(super) fn new(worker: Arc<SyncWorker>) -> SyncContext<K> {
         SyncContext {
-            follower,
+            worker,
             pool: RemoteClientPool::default(),
             watch: Arc::default(),
             namespaces: Vec::new(),
         }
     }
 
-    /// Reuses the connections and namespaces for the other kind of resource.
-    pub(super) fn for_other_kind<L: WatchableKey>(self) -> SyncContext<L> {
+    /// Converts a context for syncing configs into one for services, or vice versa, keeping its connections
+    /// and namespaces.
+    pub(super) fn for_other_resource_kind<L: WatchableKey>(self) -> SyncContext<L> {
         SyncContext {
             pool: self.pool,
             namespaces: self.namespaces,
-            ..SyncContext::new(self.follower)
+            ..SyncContext::new(self.worker)
         }
     }
 }
 
 /// A kind of resource that is synced. A value of this type is the known remote state of those resources.
 pub(super) trait SyncedKind: Sized + Send {
-    /// The name of one resource.
+    /// The name of one config or service.
     type Key: WatchableKey;
-    /// The section of the report for this kind.
+    /// The sync loop under which progress for this resource kind is reported.
     const PART: SyncLoopKind;
     /// Intervals between full listings when there are no notifications.
     const PAUSES: RelistDelays;
-    /// Number of changed names above which a full listing is faster.
+    /// Number of changed resources above which a full listing is faster than reading each one.
     const CHANGED_MAX: usize;
 
     /// The pending local changes of this kind.
-    fn local_changes(changes: &LocalChanges) -> &PendingNames<Self::Key>;
-    /// Reads full listings.
+    fn local_changes(changes: &LocalChanges) -> &ChangedKeySet<Self::Key>;
+    /// Lists all resources of this kind in the remote registry.
     fn list(tools: &mut SyncContext<Self::Key>) -> impl Future<Output = Result<Self>> + Send;
     /// Subscribes to notifications for all resources.
-    fn watch_all(&self, watch: &RemoteWatch<Self::Key>);
-    /// Resolves notifications to the names that they refer to.
+    fn watch_all(&self, watch: &RemoteChangeWatcher<Self::Key>);
+    /// Resolves change notifications to the configs or services that they refer to.
     fn resolve_notified(&self, noticed: HashSet<Self::Key>, namespaces: &[NamespaceId]) -> Vec<Self::Key>;
-    /// The names on which a newer listing disagrees. They are read again, because the listing may be older than an
-    /// individual read.
+    /// The resources whose known remote state differs from a newer full listing. They are read again, because
+    /// the listing may be older than an individual read.
     fn differences(&mut self, newer: Self) -> Vec<Self::Key>;
     /// Polls for changes that notifications do not cover.
     fn poll(
@@ -113,7 +115,7 @@ pub(super) trait SyncedKind: Sized + Send {
         tools: &mut SyncContext<Self::Key>,
         names: &[Self::Key],
     ) -> impl Future<Output = Result<()>> + Send;
-    /// Compares both sides once, and copies what has changed.
+    /// Compares both registries once, and copies what has changed.
     fn compare(
         &mut self,
         tools: &mut SyncContext<Self::Key>,
@@ -121,14 +123,15 @@ pub(super) trait SyncedKind: Sized + Send {
     ) -> impl Future<Output = Result<()>> + Send;
 }
 
-/// Syncs both sides until the future is dropped. `confirmed` is the number of removals that an operator has confirmed.
+/// Syncs both registries until the future is dropped. `confirmed` is the number of removals that an operator
+/// has confirmed.
 pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut confirmed: u64) {
     let mut tools = SyncContext::new(follower);
     let mut watching = JoinSet::new();
-    watching.spawn(Arc::clone(&tools.watch).run(tools.follower.task.clone()));
+    watching.spawn(Arc::clone(&tools.watch).run(tools.worker.task.clone()));
     loop {
         if let Err(error) = run_sync_round::<S>(&mut tools, &mut confirmed).await {
-            tools.follower.record_failure(S::PART, &error);
+            tools.worker.record_failure(S::PART, &error);
             tools.pool.handle_error(&error);
             tools.watch.advance_connection_epoch();
             sleep(error.backoff()).await;
@@ -138,21 +141,21 @@ pub(super) async fn run_sync_loop<S: SyncedKind>(follower: Arc<SyncWorker>, mut 
 
 /// Compares full listings, then syncs incremental changes. Returns when full listings must be compared again.
 async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirmed: &mut u64) -> Result<()> {
-    let follower = Arc::clone(&tools.follower);
-    let client = tools.pool.connect(&follower.task).await?;
-    follower.verify_claim(client).await?;
-    tools.namespaces = follower.sync_namespaces(client).await?;
+    let worker = Arc::clone(&tools.worker);
+    let client = tools.pool.connect(&worker.task).await?;
+    worker.verify_sync_ownership(client).await?;
+    tools.namespaces = worker.sync_namespaces(client).await?;
     let (started, began_ms) = (clock::now(), clock::wall_ms());
     let mut subject = S::list(tools).await?;
     let took = started.elapsed();
     subject.watch_all(&tools.watch);
-    // A confirmation does not cover later removals.
+    // An operator's confirmation covers only the deletions that are pending now, not later ones.
     subject
         .compare(tools, ComparisonScope::Listed(std::mem::take(confirmed)))
         .await?;
-    follower.record_comparison(S::PART, began_ms);
+    worker.record_comparison(S::PART, began_ms);
     let for_lists = SyncContext {
-        follower,
+        worker,
         pool: tools.pool.clone(),
         watch: Arc::clone(&tools.watch),
         namespaces: tools.namespaces.clone(),
@@ -164,7 +167,8 @@ async fn run_sync_round<S: SyncedKind>(tools: &mut SyncContext<S::Key>, confirme
     }
 }
 
-/// Periodically reads full listings and sends them to the loop. Takes the duration of the first listing as input.
+/// Periodically reads full listings of the remote registry and sends them to the sync loop. Takes the
+/// duration of the first listing as input.
 async fn relist_periodically<S: SyncedKind>(
     mut tools: SyncContext<S::Key>,
     lists: Sender<Result<S>>,
@@ -178,20 +182,20 @@ async fn relist_periodically<S: SyncedKind>(
         let started = clock::now();
         let listed = S::list(&mut tools).await;
         took = started.elapsed();
-        // The receiver lives as long as this future.
+        // The send cannot fail: the receiver lives as long as this future.
         drop(lists.send(listed).await);
     }
 }
 
-/// Syncs incremental changes from either side.
+/// Syncs incremental changes from either registry.
 async fn sync_incrementally<S: SyncedKind>(
     subject: &mut S,
     tools: &mut SyncContext<S::Key>,
     mut lists: Receiver<Result<S>>,
     relisting: &RelistSchedule,
 ) -> Result<()> {
-    let (follower, watch) = (Arc::clone(&tools.follower), Arc::clone(&tools.watch));
-    let here = S::local_changes(&follower.parts.follow.changes);
+    let (follower, watch) = (Arc::clone(&tools.worker), Arc::clone(&tools.watch));
+    let here = S::local_changes(&follower.services.follow.changes);
     let (mut listed, mut next_poll) = (clock::now(), clock::now() + POLL_INTERVAL);
     loop {
         let newer = tokio::select! {
@@ -216,7 +220,7 @@ async fn sync_incrementally<S: SyncedKind>(
         let mut due = Vec::new();
         if clock::now() >= next_poll {
             let client = tools.pool.primary_client()?;
-            follower.verify_claim(client).await?;
+            follower.verify_sync_ownership(client).await?;
             if follower.sync_namespaces(client).await? != tools.namespaces {
                 return Ok(());
             }
@@ -234,8 +238,9 @@ async fn sync_incrementally<S: SyncedKind>(
         }
         subject.read(tools, &changed).await?;
         if follower.task.is_read_only && !changed.is_empty() {
-            // The data that was just read may come from a site that has just been restored, so verify its identity.
-            follower.verify_claim(tools.pool.primary_client()?).await?;
+            // The data that was just read may come from a remote cluster that was just restored from a
+            // backup, so verify its cluster ID.
+            follower.verify_sync_ownership(tools.pool.primary_client()?).await?;
         }
         if let ComparisonScope::Changed(names) = &mut scope {
             names.extend(changed.into_iter().chain(due));
@@ -253,12 +258,13 @@ async fn sync_incrementally<S: SyncedKind>(
 }
 
 impl SyncWorker {
-    /// Records that a full comparison was made as of `at_ms`, as Unix time in milliseconds.
+    /// Records that a full comparison of the two registries was made as of `at_ms`, as Unix time in
+    /// milliseconds.
     fn record_comparison(&self, part: SyncLoopKind, at_ms: i64) {
         self.record_progress(part);
         match part {
-            SyncLoopKind::Configs => self.report().configs_ms = at_ms,
-            _ => self.report().instances_ms = at_ms,
+            SyncLoopKind::Configs => self.lock_report().configs_ms = at_ms,
+            _ => self.lock_report().instances_ms = at_ms,
         }
     }
 }

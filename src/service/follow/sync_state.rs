@@ -1,4 +1,5 @@
-//! The in-memory sync state of the leader. The part that a successor needs is in the replicated state.
+//! The in-memory registry sync state of the leader. The part that a successor needs is in the replicated
+//! state.
 
 use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::time::Duration;
@@ -7,59 +8,60 @@ use tokio::time::Instant;
 
 use super::error::SyncError;
 use super::keys::{config_path, service_path};
-use domain::follow::{BaseMd5s, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
+use domain::follow::{LastSyncedMd5Pair, RemovalGuard, ServiceSyncState, Side, SyncKey, SyncRecord, WriteTarget};
 use domain::model::{ConfigKey, Endpoint, Md5, NamespaceId, ServiceKey};
 use engine::clock;
 
 /// Initial backoff before a failed config copy is retried, unless the config changes first. It doubles with each
 /// failure.
 const RETRY_BACKOFF_MIN: Duration = Duration::from_secs(1);
-/// Maximum backoff.
+/// Maximum backoff before a failed config copy is retried.
 const RETRY_BACKOFF_MAX: Duration = Duration::from_mins(1);
 /// Maximum length of a failure message in a report, in characters.
 const FAILURE_CHARS_MAX: usize = 200;
 
-/// The MD5s of a config on the two sides of the sync.
+/// The MD5s of a config in the two synced registries.
 pub(super) type Md5Pair = (Option<Md5>, Option<Md5>);
 
-/// A category of failures whose list is replaced as a unit.
+/// A category of sync failures. Each update replaces all failures of one category.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) enum FailureCategory {
     Namespaces,
-    Uncreated,
+    ImplicitNamespaces,
     Resources,
-    Variants,
+    GrayVersions,
     Check,
 }
 
 /// Why a config could not be copied.
 #[derive(Debug)]
 struct ConfigCopyFailure {
-    /// The MD5s of both sides at the time of the failure.
+    /// The MD5s of both registries at the time of the failure.
     pair: Md5Pair,
-    why: String,
+    reason: String,
     at: Instant,
     /// The backoff before the next attempt.
-    pause: Duration,
+    backoff: Duration,
 }
 
-/// The in-memory sync state of the leader.
+/// The in-memory registry sync state of the leader.
 #[derive(Debug, Default)]
 pub(super) struct SyncState {
     /// The synced namespaces.
     pub(super) namespaces: BTreeSet<NamespaceId>,
-    /// Namespaces that both sides had according to the sync base.
+    /// Namespaces that both registries had according to the last-synced state.
     pub(super) base_namespaces: Vec<NamespaceId>,
-    /// Configs that were equal on both sides.
-    pub(super) configs: HashMap<ConfigKey, BaseMd5s>,
-    /// The sync state of each service.
+    /// The last-synced MD5s of each config.
+    pub(super) configs: HashMap<ConfigKey, LastSyncedMd5Pair>,
+    /// The registry sync state of each service.
     pub(super) services: HashMap<ServiceKey, ServiceSyncState>,
     /// Whether each remote service is ephemeral, where the listings do not report it.
     pub(super) kinds: HashMap<ServiceKey, bool>,
-    /// Removals of configs, by the side from which they are removed.
-    pub(super) config_removals: BothSides<RemovalGuard<ConfigKey>>,
-    /// Removals of persistent instances, by the side from which they are removed.
-    pub(super) persistent_removals: BothSides<RemovalGuard<(ServiceKey, Endpoint)>>,
+    /// Config deletions that await confirmation, by the registry in which they would be made.
+    pub(super) config_removals: LocalAndRemote<RemovalGuard<ConfigKey>>,
+    /// Deletions of persistent instances that await confirmation, by the registry in which they would be
+    /// made.
+    pub(super) persistent_removals: LocalAndRemote<RemovalGuard<(ServiceKey, Endpoint)>>,
     /// Pending removals of instances that were synced from the remote registry.
     pub(super) copy_removals: RemovalGuard<(ServiceKey, Endpoint)>,
     config_failures: HashMap<ConfigKey, ConfigCopyFailure>,
@@ -67,31 +69,31 @@ pub(super) struct SyncState {
     other_failures: BTreeMap<FailureCategory, Vec<String>>,
 }
 
-/// A value for each side.
+/// A pair of values: one for the remote registry and one for this cluster.
 #[derive(Debug, Default)]
-pub(super) struct BothSides<T> {
-    theirs: T,
-    ours: T,
+pub(super) struct LocalAndRemote<T> {
+    remote: T,
+    local: T,
 }
 
-impl<T> BothSides<T> {
+impl<T> LocalAndRemote<T> {
     pub(super) fn side_mut(&mut self, side: Side) -> &mut T {
         match side {
-            Side::Theirs => &mut self.theirs,
-            Side::Ours => &mut self.ours,
+            Side::Remote => &mut self.remote,
+            Side::Local => &mut self.local,
         }
     }
 }
 
 impl SyncState {
-    /// Restores a sync record from the replicated state.
+    /// Restores a last-synced record from the replicated state.
     pub(super) fn restore_record(&mut self, about: SyncKey, note: SyncRecord) {
         let (service, target, endpoint) = match (about, note) {
-            (SyncKey::Config(key), SyncRecord::Agreed { agreed, .. }) => {
-                self.configs.insert(key, agreed);
+            (SyncKey::Config(key), SyncRecord::InSync { md5s, .. }) => {
+                self.configs.insert(key, md5s);
                 return;
             }
-            (SyncKey::Config(_), SyncRecord::Made) => return,
+            (SyncKey::Config(_), SyncRecord::RemoteCopy) => return,
             (SyncKey::Namespace(id), _) => return self.base_namespaces.push(id),
             (SyncKey::Persistent(service, endpoint), _) => (service, WriteTarget::Persistent, endpoint),
             (SyncKey::Copy(service, endpoint), _) => (service, WriteTarget::Copy, endpoint),
@@ -100,12 +102,12 @@ impl SyncState {
         known.set_sync_record(target, &endpoint, Some(note));
     }
 
-    /// Whether any sync record was restored.
-    pub(super) fn has_base(&self) -> bool {
+    /// Whether any last-synced state was loaded from storage.
+    pub(super) fn has_last_synced_state(&self) -> bool {
         !(self.configs.is_empty() && self.services.is_empty() && self.base_namespaces.is_empty())
     }
 
-    /// Number of configs that are equal on both sides.
+    /// Number of configs that are equal in both registries.
     pub(super) fn equal_config_count(&self) -> u64 {
         let waiting = self.pending_config_removals().count();
         let failed = self.failed_configs().filter(|key| self.configs.contains_key(key));
@@ -114,8 +116,8 @@ impl SyncState {
 
     /// Configs with a pending removal.
     pub(super) fn pending_config_removals(&self) -> impl Iterator<Item = ConfigKey> {
-        let BothSides { theirs, ours } = &self.config_removals;
-        theirs.pending_removals().chain(ours.pending_removals()).cloned()
+        let LocalAndRemote { remote, local } = &self.config_removals;
+        remote.pending_removals().chain(local.pending_removals()).cloned()
     }
 
     /// Configs that could not be copied.
@@ -126,15 +128,15 @@ impl SyncState {
     /// The instances that were synced to the remote registry.
     pub(super) fn instances_synced_to_remote(&self) -> impl Iterator<Item = (ServiceKey, Endpoint)> {
         self.services.iter().flat_map(|(service, known)| {
-            let copies = known.remote_copies();
+            let copies = known.mirrored_endpoints();
             copies.map(|endpoint| (service.clone(), endpoint.clone()))
         })
     }
 
-    /// Whether copying a config failed recently and neither side has changed since.
+    /// Whether copying a config failed recently and neither registry has changed since.
     pub(super) fn is_in_retry_backoff(&self, key: &ConfigKey, pair: Md5Pair) -> bool {
         let failure = self.config_failures.get(key);
-        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.pause)
+        failure.is_some_and(|failure| failure.pair == pair && failure.at.elapsed() < failure.backoff)
     }
 
     /// Records why a config could not be copied.
@@ -145,10 +147,10 @@ impl SyncState {
             .filter(|before| before.pair == pair);
         let failure = ConfigCopyFailure {
             pair,
-            why: error.to_string(),
+            reason: error.to_string(),
             at: clock::now(),
-            pause: before.map_or(RETRY_BACKOFF_MIN, |before| {
-                (before.pause * 2).min(RETRY_BACKOFF_MAX)
+            backoff: before.map_or(RETRY_BACKOFF_MIN, |before| {
+                (before.backoff * 2).min(RETRY_BACKOFF_MAX)
             }),
         };
         self.config_failures.insert(key, failure);
@@ -161,10 +163,10 @@ impl SyncState {
         }
     }
 
-    /// Sets or clears the copy failure of a service.
-    pub(super) fn set_service_failure(&mut self, service: &ServiceKey, why: Option<String>) {
-        match why {
-            Some(why) => self.service_failures.insert(service.clone(), why),
+    /// Sets or clears the registry sync error of a service.
+    pub(super) fn set_service_failure(&mut self, service: &ServiceKey, reason: Option<String>) {
+        match reason {
+            Some(reason) => self.service_failures.insert(service.clone(), reason),
             None => self.service_failures.remove(service),
         };
     }
@@ -173,23 +175,25 @@ impl SyncState {
         self.service_failures.get(service).cloned()
     }
 
-    /// Replaces the failures of a topic. Each message names the affected resource.
+    /// Replaces the failures of a category. Each message names the affected resource.
     pub(super) fn set_failures(&mut self, topic: FailureCategory, failures: Vec<String>) {
         self.other_failures.insert(topic, failures);
     }
 
-    /// The failures, for operators.
-    pub(super) fn failures(&self, most: usize) -> Vec<String> {
+    /// All current sync errors, formatted for operators.
+    pub(super) fn failures(&self, max: usize) -> Vec<String> {
         let configs = self.config_failures.iter();
-        let configs = configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.why));
+        let configs =
+            configs.map(|(key, failure)| format!("config {}: {}", config_path(key), failure.reason));
         let services = self.service_failures.iter();
-        let services = services.map(|(service, why)| format!("service {}: {why}", service_path(service)));
+        let services =
+            services.map(|(service, reason)| format!("service {}: {reason}", service_path(service)));
         let all = configs
             .chain(services)
             .chain(self.other_failures.values().flatten().cloned());
         let lines: BTreeSet<String> = all
             .map(|line| line.chars().take(FAILURE_CHARS_MAX).collect())
             .collect();
-        lines.into_iter().take(most).collect()
+        lines.into_iter().take(max).collect()
     }
 }

@@ -1,7 +1,7 @@
 //! Pushes to a client that watches patterns, step by step.
 
 use super::*;
-use crate::service::base::freshness::ReadIndexBatcher;
+use crate::service::base::read_index::ReadIndexBatcher;
 use domain::model::{ConfigKey, NamespaceId};
 
 const MATCH_ALL_PATTERN: &str = "public>>g>>*";
@@ -19,17 +19,17 @@ fn pattern_request(known: &[&str], initializing: bool) -> PatternWatchRequest<Co
         pattern: FuzzyPattern::parse(MATCH_ALL_PATTERN).expect("a pattern"),
         known: keys(known),
         initializing,
-        asked: ReadIndexBatcher::default().now(),
+        read_point: ReadIndexBatcher::default().read_point(),
     }
 }
 
-/// A push that was sent: its subject, its content, and the configs that it reports.
-type SentPush = (FuzzySubject<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
+/// A push that was sent: its key, its content, and the configs that it reports.
+type SentPush = (FuzzyPushKey<ConfigKey>, FuzzyNotice, Vec<(ConfigKey, bool)>);
 
 /// Sends everything that is due; `there` are the existing names.
 fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>) -> Vec<SentPush> {
     let mut sent = Vec::new();
-    while let Some((subject, _)) = teller.outbox.take() {
+    while let Some((subject, _)) = teller.outbox.take_next_push() {
         match teller.build_notice(&subject, |key| there.contains(key)) {
             Some((notice, notified)) => sent.push((subject, notice, notified)),
             None => teller.outbox.cancel_sent_push(&subject),
@@ -40,7 +40,7 @@ fn send_due_pushes(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<Confi
 
 fn ack(teller: &mut FuzzyNotifier<ConfigKey>, there: &BTreeSet<ConfigKey>, push: SentPush) {
     let ended = teller.on_push_result(&push.0, push.2, true, |key| there.contains(key));
-    assert_eq!(ended, PushFailureAction::Rests);
+    assert_eq!(ended, PushFailureAction::RetryLater);
 }
 
 #[tokio::test(start_paused = true)]
@@ -52,7 +52,7 @@ async fn diff_is_sent_in_batches_followed_by_finish() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["d00", "gone"], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let pushes = send_due_pushes(&mut teller, &there);
     let mut notified = BTreeMap::new();
@@ -101,14 +101,14 @@ async fn empty_diff_is_pushed_only_for_initial_watch() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     assert_eq!(send_due_pushes(&mut teller, &there), []);
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let pushes = send_due_pushes(&mut teller, &there);
     assert_eq!(
@@ -127,7 +127,7 @@ async fn changes_are_pushed_once_with_current_state() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a"], false),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     there.insert(key("b"));
     teller.on_name_change(&key("b"), true);
@@ -147,7 +147,7 @@ async fn changes_are_pushed_once_with_current_state() {
     let (subject, _, notified) = pushes.remove(0);
     assert_eq!(
         teller.on_push_result(&subject, notified, false, |_| false),
-        PushFailureAction::Rests
+        PushFailureAction::RetryLater
     );
     there.insert(key("b"));
     teller
@@ -165,14 +165,14 @@ async fn cancelled_or_replaced_watch_gets_no_more_pushes() {
         MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let old = send_due_pushes(&mut teller, &there).remove(0);
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),
         pattern_request(&[], true),
         &there,
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let new = send_due_pushes(&mut teller, &there).remove(0);
     assert_ne!(old.0, new.0);
@@ -190,13 +190,13 @@ async fn cancelled_or_replaced_watch_gets_no_more_pushes() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replaced_state_is_compared_with_known_names() {
+async fn snapshot_install_pushes_diff_against_known_names() {
     let mut teller = FuzzyNotifier::default();
     teller.start_diff_sync(
         MATCH_ALL_PATTERN.into(),
         pattern_request(&["a", "b"], false),
         &keys(&["a", "b"]),
-        VisibilityFilter::everything(),
+        VisibilityFilter::allow_all(),
     );
     let there = keys(&["b", "c"]);
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
@@ -236,7 +236,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
     teller.on_name_change(&key("b1"), true);
     assert_eq!(notified(&mut teller, &there), []);
 
-    assert!(teller.set_visible(MATCH_ALL_PATTERN, only("b*")).is_some());
+    assert!(teller.set_visibility(MATCH_ALL_PATTERN, only("b*")).is_some());
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);
     assert_eq!(notified(&mut teller, &there), [change("b1", true)]);
     let there = keys(&["b1"]);
@@ -245,7 +245,7 @@ async fn unreadable_names_are_omitted_until_permitted() {
 
     assert!(
         teller
-            .set_visible(MATCH_ALL_PATTERN, VisibilityFilter::everything())
+            .set_visibility(MATCH_ALL_PATTERN, VisibilityFilter::allow_all())
             .is_some()
     );
     teller.enqueue_differences(MATCH_ALL_PATTERN, &there);

@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use super::super::services::Services;
 use super::READ_INDEX_BACKOFF;
-use crate::service::base::freshness::ReadPoint;
+use crate::service::base::read_index::ReadPoint;
 use crate::service::config::listen::ConfigStateSource;
 use domain::access::Resource;
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
@@ -20,17 +20,17 @@ const SCAN_BATCH_SIZE: usize = 256;
 
 /// A kind of name that patterns can match, and how this node finds such names.
 pub trait Watchable: GroupedKey {
-    /// The watches of patterns on this node.
+    /// The fuzzy watches of this resource kind on this node.
     fn push(services: &Services) -> &Arc<FuzzyPush<Self>>;
 
     /// The resource that permissions are checked against.
     fn resource(&self) -> Resource<'_>;
 
-    /// True if the name exists.
+    /// True if a config or service with this name exists.
     fn exists(services: &Services, key: &Self) -> bool;
 
-    /// The names that match a pattern, up to one more than the limit. This may take long and must be called where
-    /// blocking is allowed.
+    /// The names that match a pattern, up to one more than the limit. This may take long and must be called
+    /// from a blocking thread.
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<Self>;
 
     /// Waits until this node knows at least what a client could have known at the given point in time.
@@ -87,11 +87,11 @@ impl Watchable for ServiceKey {
     }
 
     fn find_matches(services: &Services, pattern: &FuzzyPattern) -> Vec<ServiceKey> {
-        // Sorts before every name of the namespace.
+        // This start key sorts before every service in the namespace.
         let mut after = ServiceKey::new(pattern.namespace(), "", "");
         let mut found = Vec::new();
         loop {
-            let look = |registry: &Registry, _| registry.scan_populated_services(&after, SCAN_BATCH_SIZE);
+            let look = |registry: &Registry, _| registry.scan_non_empty_services(&after, SCAN_BATCH_SIZE);
             let (names, last) = services.naming.registry.discovery.with_registry(look);
             let ours = names.into_iter().filter(|name| pattern.matches(name));
             found.extend(ours.take(MATCHES_MAX + 1 - found.len()));

@@ -7,8 +7,8 @@ use client::Attributes;
 use migration::item::{Config, GrayVersionItem, Operation, PastChange, is_import_message};
 
 use super::{ImportOptions, ImportStep, ItemImportResult, Outcome};
-use crate::service::base::outcome::table_read_error;
-use crate::service::config::{Configs, NewConfig, NewGray, RawConfigName};
+use crate::service::base::error_mapping::table_read_error;
+use crate::service::config::{Configs, PublishRequest, NewGrayVersion, RawConfigName};
 use domain::config::{self, ImportedChange, RuleKind};
 use domain::model::{ConfigKey, Md5, NamespaceId, PageRequest};
 use domain::state::{Feature, IMPORTED_HISTORY_MAX};
@@ -17,10 +17,10 @@ use engine::error::{Error, Result};
 /// MD5 that no content has: the config is only written if it does not exist.
 const CREATE_ONLY_MD5: &str = "0";
 
-/// Number of recent changes of a config that are searched for the change of its beta version.
+/// Number of recent history rows of a config that are searched for its last beta publish.
 const SCANNED_CHANGES_MAX: usize = 100;
 
-/// The differences from the local version; `None` if there is no local version.
+/// Describes how an imported config differs from the local version; `None` if there is no local version.
 fn describe_differences(
     here: Option<(Md5, Attributes)>,
     content: &str,
@@ -28,7 +28,7 @@ fn describe_differences(
 ) -> Option<String> {
     let (md5, known) = here?;
     let text = (md5 != Md5::of(content.as_bytes())).then_some("text");
-    let differences = text.into_iter().chain(wanted.differences(&known));
+    let differences = text.into_iter().chain(wanted.differing_attribute_names(&known));
     let differences: Vec<_> = differences.collect();
     if differences.is_empty() {
         return Some(String::new());
@@ -81,18 +81,21 @@ impl Configs {
             None
         };
         let Some(beta) = stopped else { return Ok(done) };
-        let (outcome, why) = if options.overwrites {
+        let (outcome, reason) = if options.overwrites {
             options
                 .write_unless_dry_run(Outcome::Changed, self.remove(key, beta, &options.caller))
                 .await?;
-            (Outcome::Changed, "its beta release is stopped, as in the source")
+            (
+                Outcome::Changed,
+                "the beta release is stopped to match the source registry",
+            )
         } else {
             (
                 Outcome::Kept,
-                "its beta release was stopped in the source but is still active locally",
+                "the beta release was stopped in the source registry but is still active locally",
             )
         };
-        let notes = [done.why.as_str(), why]
+        let notes = [done.why.as_str(), reason]
             .into_iter()
             .filter(|note| !note.is_empty());
         Ok(ItemImportResult::new(
@@ -103,7 +106,7 @@ impl Configs {
 
     /// The beta version of a config, if it was last published by an import.
     async fn imported_beta(&self, key: &ConfigKey) -> Result<Option<config::VersionSelector>> {
-        if self.beta(key).is_none() {
+        if self.beta_version(key).is_none() {
             return Ok(None);
         }
         let (state, key) = (Arc::clone(&self.state), key.clone());
@@ -116,10 +119,10 @@ impl Configs {
             .map_err(|error| Error::Internal(error.to_string()))?
             .map_err(table_read_error)?;
         let is_beta = |variant: &config::VersionSelector| matches!(variant, config::VersionSelector::Gray { name, .. } if &**name == "beta");
-        let newest = changes.items.into_iter().find(|change| is_beta(&change.variant));
+        let newest = changes.items.into_iter().find(|change| is_beta(&change.version));
         Ok(newest
             .filter(|change| is_import_message(&change.message))
-            .map(|change| change.variant))
+            .map(|change| change.version))
     }
 
     async fn import_stable_version(
@@ -139,12 +142,12 @@ impl Configs {
         let here = here.map(|entry| entry.md5).zip(known);
         let differences = describe_differences(here, &it.content, &Attributes::from(&wanted));
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
         let mut notes = Vec::new();
         if outcome != Outcome::Created {
-            // The config already has a local history.
+            // Do not import history for a config that already has a local history.
             it.history.clear();
         }
         let has_history = !it.history.is_empty();
@@ -152,17 +155,17 @@ impl Configs {
             notes.push("skipped the config history: importing it requires feature level 3".to_owned());
             it.history.clear();
         }
-        let dropped = it.limit_history(IMPORTED_HISTORY_MAX);
+        let dropped = it.truncate_history(IMPORTED_HISTORY_MAX);
         if has_history && dropped > 0 {
             notes.push(format!(
                 "skipped the oldest history versions ({dropped}): the history is too large"
             ));
         }
         let history = std::mem::take(&mut it.history);
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            ..NewConfig::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(config_name(&it), it.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?;
         let earlier = history
@@ -199,20 +202,20 @@ impl Configs {
             differences = Some("the local copy differs: rule".to_owned());
         }
         let outcome = match options.decide_step(differences) {
-            ImportStep::Stay(done) => return Ok(done),
+            ImportStep::Skip(done) => return Ok(done),
             ImportStep::Write(outcome) => outcome,
         };
-        let new = NewConfig {
+        let new = PublishRequest {
             cas_md5: (outcome == Outcome::Created).then_some(CREATE_ONLY_MD5),
             message: Some(&options.message),
-            gray: Some(NewGray {
+            gray: Some(NewGrayVersion {
                 name: &it.variant,
                 kind: &it.rule.kind,
                 version: &it.rule.version,
                 expression: &it.rule.expression,
                 priority: it.rule.priority,
             }),
-            ..NewConfig::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
+            ..PublishRequest::with_attributes(config_name(config), config.content.as_str().into(), &wanted)
         };
         let publication = self.prepare_publish(new, &options.caller)?.mark_as_imported();
         let warning = self.publish(publication, &options.caller).await?;

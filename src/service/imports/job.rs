@@ -17,8 +17,8 @@ use tokio::time::sleep;
 
 use super::source::ImportSource;
 use super::{ImportOptions, Importer, ItemImportResult};
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::node::ThisNode;
-use crate::service::base::shared::SharedDependencies;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use engine::clock;
 use engine::error::{Error, Result};
@@ -45,28 +45,28 @@ const STATUS_FILE: &str = "import";
 pub struct ImportJobs {
     importer: Arc<Importer>,
     node: Arc<ThisNode>,
-    others: PeerQuerier,
+    peers: PeerQuerier,
     stopping: Shutdown,
-    newest: Mutex<Option<Arc<Job>>>,
+    newest: Mutex<Option<Arc<ImportJob>>>,
     /// The latest job from before this process started.
-    earlier: Option<JobStatus>,
+    persisted_status: Option<JobStatus>,
 }
 
-/// An import and its progress.
+/// An import job and its progress.
 #[derive(Debug)]
-struct Job {
+struct ImportJob {
     source: String,
     dry_run: bool,
     started_ms: i64,
     /// Signalled when the job is cancelled.
     cancelled: Shutdown,
-    progress: Mutex<Progress>,
+    progress: Mutex<JobProgress>,
 }
 
 #[derive(Debug)]
-struct Progress {
-    state: State,
-    intake: ImportBatcher,
+struct JobProgress {
+    state: JobState,
+    batcher: ImportBatcher,
     /// Number of configs whose local content differs from the source after the import.
     differing: usize,
     /// End time, as Unix time in milliseconds; 0 while the job is running.
@@ -81,7 +81,7 @@ struct Progress {
     schemars(rename = "ImportJobState")
 )]
 #[serde(rename_all = "camelCase")]
-enum State {
+enum JobState {
     Running,
     /// The job ran to completion.
     Done,
@@ -99,18 +99,18 @@ enum State {
 pub struct JobStatus {
     /// The node that runs the job.
     node: u64,
-    state: State,
+    state: JobState,
     /// Address of the source registry, or a label for a file.
     source: String,
     started_ms: i64,
     ended_ms: i64,
     /// Number of items that were received from the source.
     taken: usize,
-    /// Number of configs among those items.
+    /// Number of configs among the items received from the source.
     configs: usize,
     /// Number of configs that the source has announced; 0 if unknown.
     configs_expected: usize,
-    /// Number of items and kinds of items that are not imported. `report` may list fewer.
+    /// Number of skipped items, plus item kinds that are skipped entirely. `report` may list fewer.
     left_out: usize,
     /// Number of configs whose local content differs from the source after the import. `report` may list fewer.
     differing: usize,
@@ -128,19 +128,19 @@ impl ImportJobs {
         ImportJobs {
             importer,
             node: Arc::clone(&shared.node),
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
             stopping: shared.stopping.clone(),
             newest: Mutex::default(),
-            earlier: load_job_status(shared.node.data_dir()),
+            persisted_status: load_job_status(shared.node.data_dir()),
         }
     }
 
-    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<Job>>> {
+    fn lock_latest_job(&self) -> MutexGuard<'_, Option<Arc<ImportJob>>> {
         self.newest.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes `job` the newest one, unless one is running.
-    fn set_latest_job(&self, job: &Arc<Job>) -> Result<()> {
+    /// Records `job` as the latest job, unless another job is running.
+    fn set_latest_job(&self, job: &Arc<ImportJob>) -> Result<()> {
         let mut newest = self.lock_latest_job();
         if newest.as_ref().is_some_and(|before| before.is_running()) {
             return Err(already_running_error());
@@ -172,17 +172,20 @@ impl ImportJobs {
         wanted: ImportFilter,
         options: ImportOptions,
     ) -> Result<()> {
-        if self.status().await.is_some_and(|job| job.state == State::Running) {
+        if self.status().await.is_some_and(|job| job.state == JobState::Running) {
             return Err(already_running_error());
         }
-        let job = Arc::new(Job {
+        let job = Arc::new(ImportJob {
             source: source.to_string(),
-            dry_run: options.caller.routing.is_dry_run,
+            dry_run: options.caller.release_options.is_dry_run,
             started_ms: clock::wall_ms(),
             cancelled: self.stopping.child(),
-            progress: Mutex::new(Progress {
-                state: State::Running,
-                intake: ImportBatcher::new(wanted.clone(), Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX)),
+            progress: Mutex::new(JobProgress {
+                state: JobState::Running,
+                batcher: ImportBatcher::new(
+                    wanted.clone(),
+                    Report::with_listing_limit(ITEMS_PER_OUTCOME_MAX),
+                ),
                 differing: 0,
                 ended_ms: 0,
             }),
@@ -215,39 +218,39 @@ impl ImportJobs {
     pub(in crate::service) fn local_status(&self) -> Option<JobStatus> {
         match self.lock_latest_job().clone() {
             Some(job) => Some(job.status(self.node.id())),
-            None => self.earlier.clone(),
+            None => self.persisted_status.clone(),
         }
     }
 
     /// The running job of the cluster, or else the latest one. Each request of a browser may reach a different node.
     pub async fn status(&self) -> Option<JobStatus> {
         let here = self.local_status();
-        if here.as_ref().is_some_and(|job| job.state == State::Running) {
+        if here.as_ref().is_some_and(|job| job.state == JobState::Running) {
             return here;
         }
         let there = self
-            .others
+            .peers
             .query_connected::<Option<JobStatus>>(&PeerQuery::ImportJob {})
             .await;
         let all = there.into_iter().flatten().chain(here);
-        all.max_by_key(|job| (job.state == State::Running, job.started_ms))
+        all.max_by_key(|job| (job.state == JobState::Running, job.started_ms))
     }
 
     /// Cancels the running job on any node. Items that were already written are kept.
     pub async fn cancel(&self) {
         if !self.cancel_local() {
-            let _were_running: Vec<bool> = self.others.query_connected(&PeerQuery::CancelImport {}).await;
+            let _were_running: Vec<bool> = self.peers.query_connected(&PeerQuery::CancelImport {}).await;
         }
     }
 }
 
-impl Job {
-    fn progress(&self) -> MutexGuard<'_, Progress> {
+impl ImportJob {
+    fn progress(&self) -> MutexGuard<'_, JobProgress> {
         self.progress.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn is_running(&self) -> bool {
-        self.progress().state == State::Running
+        self.progress().state == JobState::Running
     }
 
     /// Reads the source and writes its items, then compares the configs.
@@ -263,17 +266,17 @@ impl Job {
         let is_running = source.is_running_server();
         let base = importer
             .follow
-            .read_base()
+            .load_last_synced_state()
             .await
             .map_err(|error| error.to_string())?;
         let reading = Box::pin(source.read(wanted, node, sender));
         let taking = Box::pin(self.receive_items(importer, receiver, options));
         let (read, taken) = tokio::join!(reading, taking);
         self.progress()
-            .intake
+            .batcher
             .report
             .notices
-            .remove(&importer.satisfied_topics());
+            .remove(&importer.suppressed_warning_topics());
         if is_running && read.is_ok() && taken.is_ok() {
             self.report_local_only_configs(importer).await?;
         }
@@ -285,10 +288,10 @@ impl Job {
             .filter(|_| !self.dry_run && read.is_ok() && taken.is_ok())
         {
             let aliases =
-                migration::sync_base::previous_source_ids(&base, &self.progress().intake.report.md5s);
+                migration::last_synced::previous_source_ids(&base, &self.progress().batcher.report.md5s);
             importer
                 .follow
-                .merge_bases(&aliases, registry)
+                .merge_last_synced_states(&aliases, registry)
                 .await
                 .map_err(|error| error.to_string())?;
         }
@@ -305,7 +308,7 @@ impl Job {
         let ids: BTreeSet<_> = {
             let progress = self.progress();
             let ids: BTreeSet<_> = progress
-                .intake
+                .batcher
                 .report
                 .md5s
                 .keys()
@@ -315,23 +318,23 @@ impl Job {
         };
         let here = tokio::task::spawn_blocking(move || importer.configs.list_config_names(&ids));
         let here = here.await.map_err(|error| error.to_string())?;
-        self.progress().intake.report.add_target_only_configs(here);
+        self.progress().batcher.report.add_target_only_configs(here);
         Ok(())
     }
 
     /// Compares the content of all source configs with the current local content.
     async fn compare_config_contents(&self, importer: &Arc<Importer>) -> std::result::Result<(), String> {
         let importer = Arc::clone(importer);
-        let mut report = self.progress().intake.report.for_comparison();
+        let mut report = self.progress().batcher.report.clone_for_comparison();
         let compared = tokio::task::spawn_blocking(move || {
-            report.compare(|name| importer.configs.content_md5_hex(name));
+            report.compare_with_target(|name| importer.configs.content_md5_hex(name));
             report.differing.unwrap_or_default()
         });
         let mut differing = compared.await.map_err(|error| error.to_string())?;
         let mut progress = self.progress();
         progress.differing = differing.len();
         differing.truncate(ITEMS_PER_OUTCOME_MAX);
-        progress.intake.report.differing = Some(differing);
+        progress.batcher.report.differing = Some(differing);
         Ok(())
     }
 
@@ -343,8 +346,8 @@ impl Job {
     ) -> std::result::Result<(), String> {
         while let Some(found) = found.recv().await {
             let (batch, taken) = {
-                let intake = &mut self.progress().intake;
-                (intake.push_event(found), intake.taken)
+                let intake = &mut self.progress().batcher;
+                (intake.push_event(found), intake.received)
             };
             if taken > ITEMS_MAX {
                 return Err(format!(
@@ -352,26 +355,26 @@ impl Job {
                 ));
             }
             if let Some(batch) = batch {
-                self.write(importer, batch, options).await?;
+                self.import_batch(importer, batch, options).await?;
             }
         }
-        let rest = self.progress().intake.flush_remaining();
+        let rest = self.progress().batcher.flush_remaining();
         for batch in rest {
-            self.write(importer, batch, options).await?;
+            self.import_batch(importer, batch, options).await?;
         }
         Ok(())
     }
 
-    async fn write(
+    async fn import_batch(
         &self,
         importer: &Importer,
         batch: Batch,
         options: &ImportOptions,
     ) -> std::result::Result<(), String> {
         let (items, shown) = batch.into_parts();
-        let results = write(importer, items, options).await;
+        let results = import_with_retry(importer, items, options).await;
         let results = results.map_err(|error| error.to_string())?;
-        self.progress().intake.record_results(shown, results);
+        self.progress().batcher.record_results(shown, results);
         Ok(())
     }
 
@@ -380,19 +383,19 @@ impl Job {
         let mut progress = self.progress();
         progress.ended_ms = clock::wall_ms();
         progress.state = if done.is_some() {
-            State::Done
+            JobState::Done
         } else {
-            State::Cancelled
+            JobState::Cancelled
         };
         let why = done.and_then(std::result::Result::err);
         tracing::info!(source = self.source, state = ?progress.state, why, "import finished");
-        progress.intake.report.broken_off = why;
+        progress.batcher.report.abort_reason = why;
     }
 
     fn status(&self, node: u64) -> JobStatus {
         let progress = self.progress();
-        let intake = &progress.intake;
-        let report = if progress.state == State::Running {
+        let intake = &progress.batcher;
+        let report = if progress.state == JobState::Running {
             intake.report.counts_json(self.dry_run)
         } else {
             intake.report.to_json(self.dry_run)
@@ -403,7 +406,7 @@ impl Job {
             source: self.source.clone(),
             started_ms: self.started_ms,
             ended_ms: progress.ended_ms,
-            taken: intake.taken,
+            taken: intake.received,
             configs: intake.report.md5s.len(),
             configs_expected: intake.expected,
             left_out: intake.report.skipped_count(),
@@ -434,7 +437,7 @@ fn store_job_status(dir: &Path, status: &JobStatus) -> std::io::Result<()> {
     })
 }
 
-async fn write(
+async fn import_with_retry(
     importer: &Importer,
     items: Vec<Item>,
     options: &ImportOptions,
@@ -442,7 +445,7 @@ async fn write(
     let mut attempt = 1;
     loop {
         match importer.import(items.clone(), options).await {
-            // Items that an earlier attempt has written now compare as equal.
+            // Retrying the batch is safe: items that an earlier attempt wrote now compare as equal.
             Err(_) if attempt < BATCH_ATTEMPTS_MAX => sleep(Duration::from_secs(1)).await,
             done => return done,
         }

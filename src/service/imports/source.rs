@@ -12,8 +12,8 @@ use client::{Client, ClientError, Credentials, Transport};
 use domain::model::without_credentials;
 use migration::batcher::ImportFilter;
 use migration::item::SourceEvent;
-use migration::live_server::{self, Kind};
-use migration::r_nacos::{fetch_backup, read_transfer};
+use migration::live_server::{self, SourceProduct};
+use migration::r_nacos::{fetch_backup, read_export_file};
 use migration::source::{Result, SourceError, read_blocking};
 
 /// Size limits for downloading an r-nacos backup, in bytes. The largest one for which the disk has free space is used.
@@ -24,17 +24,17 @@ pub struct ImportSource(ImportSourceKind);
 
 enum ImportSourceKind {
     /// A running server.
-    Running(Box<Route>, Credentials, Kind),
-    /// A running r-nacos that returns a transfer file for this token.
+    LiveServer(Box<Route>, Credentials, SourceProduct),
+    /// A running r-nacos that returns an export file for this backup token.
     Backup(Box<Route>, String),
-    /// A transfer file of r-nacos.
+    /// An r-nacos export file.
     File(Box<dyn Read + Send>),
 }
 
 impl fmt::Display for ImportSource {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match &self.0 {
-            ImportSourceKind::Running(route, ..) | ImportSourceKind::Backup(route, _) => {
+            ImportSourceKind::LiveServer(route, ..) | ImportSourceKind::Backup(route, _) => {
                 f.write_str(&without_credentials(&format!("{:?}", route.url)))
             }
             ImportSourceKind::File(_) => f.write_str("a transfer file"),
@@ -43,17 +43,17 @@ impl fmt::Display for ImportSource {
 }
 
 impl ImportSource {
-    /// A running server, which is queried with the limits that apply to all outgoing requests.
+    /// Creates a source that reads from a running server, subject to the limits for all outgoing requests.
     ///
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn from_server(
         url: &str,
         login: Credentials,
-        kind: Kind,
+        kind: SourceProduct,
     ) -> std::result::Result<ImportSource, ClientError> {
-        let route = Route::direct(client::nacos_url(url)?);
-        Ok(ImportSource(ImportSourceKind::Running(
+        let route = Route::direct(client::parse_nacos_url(url)?);
+        Ok(ImportSource(ImportSourceKind::LiveServer(
             Box::new(route),
             login,
             kind,
@@ -65,18 +65,18 @@ impl ImportSource {
     /// # Errors
     /// The text is not an HTTP URL.
     pub fn from_backup_endpoint(url: &str, token: String) -> std::result::Result<ImportSource, ClientError> {
-        let route = Route::direct(client::nacos_url(url)?);
+        let route = Route::direct(client::parse_nacos_url(url)?);
         Ok(ImportSource(ImportSourceKind::Backup(Box::new(route), token)))
     }
 
-    /// A transfer file of r-nacos.
+    /// Creates a source that reads an r-nacos export file.
     pub fn from_file(file: impl Read + Send + 'static) -> ImportSource {
         ImportSource(ImportSourceKind::File(Box::new(file)))
     }
 
     /// Whether the source is a running server, which lists all its configs.
     pub(super) fn is_running_server(&self) -> bool {
-        matches!(self.0, ImportSourceKind::Running(..))
+        matches!(self.0, ImportSourceKind::LiveServer(..))
     }
 
     /// Sends the selected items to `out`, until the receiver is dropped.
@@ -87,7 +87,7 @@ impl ImportSource {
         out: Sender<SourceEvent>,
     ) -> Result<()> {
         match self.0 {
-            ImportSourceKind::Running(route, login, kind) => {
+            ImportSourceKind::LiveServer(route, login, kind) => {
                 let address = without_credentials(&format!("{:?}", route.url));
                 let mut client = Client::new(Transport::with_route(*route, login)?);
                 if is_same_cluster(&mut client, node.cluster_id()).await {
@@ -95,11 +95,11 @@ impl ImportSource {
                         "{address} is an address of this cluster"
                     )));
                 }
-                live_server::read(&mut client, kind, wanted, &out).await
+                live_server::read_live_server(&mut client, kind, wanted, &out).await
             }
             ImportSourceKind::Backup(route, token) => {
-                let unstored = |why: &dyn fmt::Display| {
-                    SourceError::Unreadable(format!("failed to store the backup of the source: {why}"))
+                let unstored = |reason: &dyn fmt::Display| {
+                    SourceError::Unreadable(format!("failed to store the backup downloaded from the source registry: {reason}"))
                 };
                 let mut room = BACKUP_SIZE_LIMITS.iter();
                 let room = room.find_map(|bytes| {
@@ -113,12 +113,12 @@ impl ImportSource {
                 read_blocking(out, move |each| {
                     let rewound = file.rewind();
                     rewound.map_err(|error| SourceError::Unreadable(error.to_string()))?;
-                    read_transfer(BufReader::new(file), each)
+                    read_export_file(BufReader::new(file), each)
                 })
                 .await
             }
             ImportSourceKind::File(file) => {
-                read_blocking(out, move |each| read_transfer(BufReader::new(file), each)).await
+                read_blocking(out, move |each| read_export_file(BufReader::new(file), each)).await
             }
         }
     }

@@ -2,15 +2,15 @@
 
 use raft::{DiskSpaceLevel, Index, RoleKind};
 
-use engine::cluster::{LaneView, MessageClass, PeerView};
+use engine::cluster::{LaneStatus, MessageClass, PeerConnectionStatus};
 use engine::consensus::{NodeStatus, QueueLengths};
-use engine::metrics::{Page, names};
+use engine::metrics::{MetricsWriter, names};
 
 /// Number of Raft ticks per second.
 const TICKS_PER_SECOND: f64 = 50.0;
 
 /// Raft metrics. `status` may be one tick old, while `applied` is current. Applied entries are committed and durable.
-pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStatus, applied: Index) {
+pub(in crate::service) fn render_raft_metrics(page: &mut MetricsWriter, status: &NodeStatus, applied: Index) {
     let raft = &status.raft;
     page.add_integer(&names::RAFT_TERM, &[], raft.term.0);
     let roles = [
@@ -44,7 +44,7 @@ pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStat
     page.add_integer(&names::RAFT_ELECTIONS, &[], counts.elections);
     page.add_integer(&names::RAFT_ELECTIONS_WON, &[], counts.elections_won);
     let leaderless = counts.leaderless_ticks as f64 / TICKS_PER_SECOND;
-    page.add_number(&names::RAFT_LEADERLESS, &[], leaderless);
+    page.add_float(&names::RAFT_LEADERLESS, &[], leaderless);
     page.add_integer(&names::RAFT_LEADER_CHANGES, &[], counts.leader_changes);
     page.add_integer(&names::RAFT_SNAPSHOTS, &[], counts.snapshots_installed);
     page.add_integer(&names::RAFT_SNAPSHOTS_MADE, &[], counts.snapshots_made);
@@ -59,8 +59,8 @@ pub(in crate::service) fn render_raft_metrics(page: &mut Page, status: &NodeStat
     page.add_integer(&names::LOG_FAILED, &[], u64::from(status.failure.is_some()));
 }
 
-/// Progress of each peer, as known to the leader.
-fn render_follower_metrics(page: &mut Page, status: &NodeStatus) {
+/// Renders the replication progress of each peer, as known to the leader.
+fn render_follower_metrics(page: &mut MetricsWriter, status: &NodeStatus) {
     let peers = &status.raft.peers;
     let ids: Vec<String> = peers.iter().map(|peer| peer.id.to_string()).collect();
     let peers = || peers.iter().zip(&ids);
@@ -83,7 +83,7 @@ fn render_follower_metrics(page: &mut Page, status: &NodeStatus) {
 }
 
 /// Lengths of the queues around the Raft core.
-pub(in crate::service) fn render_queue_metrics(page: &mut Page, queues: &QueueLengths) {
+pub(in crate::service) fn render_queue_metrics(page: &mut MetricsWriter, queues: &QueueLengths) {
     let lengths = [
         ("peer_messages", queues.messages),
         ("requests", queues.requests),
@@ -100,8 +100,8 @@ pub(in crate::service) fn render_queue_metrics(page: &mut Page, queues: &QueueLe
 }
 
 /// Metrics of the peer connections. If a node ID is known with two incarnations, the newer one is shown.
-pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerView], unknown: u64) {
-    let mut shown: Vec<(String, &PeerView)> = Vec::new();
+pub(in crate::service) fn render_peer_metrics(page: &mut MetricsWriter, peers: &[PeerConnectionStatus], unknown: u64) {
+    let mut shown: Vec<(String, &PeerConnectionStatus)> = Vec::new();
     for peer in peers {
         let id = peer.id.to_string();
         shown.retain(|(earlier, _)| *earlier != id);
@@ -127,14 +127,14 @@ pub(in crate::service) fn render_peer_metrics(page: &mut Page, peers: &[PeerView
         page.add_integer(&names::PEER_FAILED_DIALS, &[("peer", id)], peer.failed_dials);
     }
     for (id, peer) in &shown {
-        let in_clear_text = u64::from(peer.clear_text.is_some());
+        let in_clear_text = u64::from(peer.plaintext_reason.is_some());
         page.add_integer(&names::PEER_CLEAR_TEXT, &[("peer", id)], in_clear_text);
     }
     page.add_integer(&names::PEER_UNKNOWN, &[], unknown);
 }
 
 /// A metric, and the function that reads it from the statistics of one message class of a peer connection.
-type MessageClassMetric = (&'static names::Family, fn(&LaneView) -> u64);
+type MessageClassMetric = (&'static names::Family, fn(&LaneStatus) -> u64);
 
 fn message_class_label(class: MessageClass) -> &'static str {
     match class {

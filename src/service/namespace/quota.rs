@@ -6,8 +6,8 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use crate::service::base::caller::Caller;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::base::documents::{self, Documents};
-use crate::service::base::shared::SharedDependencies;
 use domain::access::VisibilityFilter;
 use domain::config::{Pattern, Query};
 use domain::kinds::StoredKind;
@@ -105,7 +105,7 @@ impl Quotas {
                     };
                     let mut count = 0;
                     self.state
-                        .for_each(&query, &VisibilityFilter::everything(), |_| count += 1);
+                        .for_each(&query, &VisibilityFilter::allow_all(), |_| count += 1);
                     count
                 };
                 self.state.namespaces().into_iter().map(count).sum()
@@ -117,7 +117,7 @@ impl Quotas {
     /// Changes a quota. An unreadable quota is replaced if all values are given.
     ///
     /// # Errors
-    /// The name is invalid, or there are too many quotas; otherwise as for any write.
+    /// The name is invalid, there are too many quotas, or the Raft write fails.
     pub async fn set(&self, caller: &Caller, scope: &QuotaScope, wanted: QuotaChange) -> Result<()> {
         let checked = match scope {
             QuotaScope::Group(group) => validate::group(group),

@@ -34,7 +34,8 @@ pub struct NamespaceSettingsView {
     errors: Vec<String>,
 }
 
-/// A change of the settings. It adds and removes individual keys, so that two users can edit the list concurrently.
+/// A change of namespace settings. It adds and removes individual keys, so that two users can edit the list
+/// concurrently.
 #[derive(Debug, Default)]
 pub struct SettingsChange {
     /// The new colour: `Some(None)` removes it, and `None` keeps it.
@@ -47,13 +48,13 @@ pub struct SettingsChange {
 
 impl Services {
     /// The settings of each namespace in which the caller has any read permission.
-    pub fn namespace_settings(&self, rights: &CallerPermissions) -> Vec<NamespaceSettingsView> {
-        let (documents, rules) = (self.documents(), self.configs.state.approval_rules());
+    pub fn namespace_settings(&self, permissions: &CallerPermissions) -> Vec<NamespaceSettingsView> {
+        let (documents, rules) = (self.settings_documents(), self.configs.state.approval_rules());
         let readable = self
             .namespaces
             .all()
             .into_iter()
-            .filter(|one| rights.can_read_namespace(&one.id));
+            .filter(|one| permissions.can_read_namespace(&one.id));
         let shown = readable.map(|namespace| {
             let settings = documents.get::<Settings>(&namespace.id);
             let syntax = documents.get::<syntax::Rules>(&namespace.id);
@@ -73,8 +74,8 @@ impl Services {
     /// write permission for all configs of the namespace. A new colour also replaces settings that cannot be parsed.
     ///
     /// # Errors
-    /// The caller does not have permission, the namespace does not exist, or a limit is exceeded; otherwise as for any
-    /// write.
+    /// The caller does not have permission, the namespace does not exist, a limit is exceeded, or the Raft
+    /// write fails.
     pub async fn change_namespace_settings(
         &self,
         caller: &Caller,
@@ -84,13 +85,13 @@ impl Services {
         let needs = match change.colour {
             Some(_) => AccessRequirement::Administrator,
             None => {
-                AccessRequirement::Resource(Resource::all(Kind::Config, namespace.as_str()), Action::Write)
+                AccessRequirement::Resource(Resource::all_in_namespace(Kind::Config, namespace.as_str()), Action::Write)
             }
         };
         self.access.check_caller_permission(caller, &needs)?;
         self.configs
             .log
-            .require_feature(Feature::NamespaceSettings, "namespace settings need")?;
+            .require_feature(Feature::NamespaceSettings, "namespace settings")?;
         self.namespaces.get(namespace.as_public_str())?;
         if change
             .allowed
@@ -98,10 +99,10 @@ impl Services {
             .any(|key| key.is_empty() || key.len() > KEY_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "a key must be 1 to {KEY_BYTES_MAX} bytes long"
+                "an environment-specific config key must be 1 to {KEY_BYTES_MAX} bytes long"
             )));
         }
-        let documents = self.documents();
+        let documents = self.settings_documents();
         let changed = documents.update::<Settings>(caller, namespace, |seen| {
             let mut settings = match documents::parse_document::<Settings>(seen) {
                 Err(_) if change.colour.is_some() => Settings::default(),
@@ -121,7 +122,7 @@ impl Services {
         changed.await
     }
 
-    fn documents(&self) -> Documents {
+    fn settings_documents(&self) -> Documents {
         Documents::new(&self.configs.log, &self.configs.state)
     }
 }

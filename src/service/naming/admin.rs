@@ -1,5 +1,5 @@
-//! Operations on naming that go through the log: persistent instances, and settings of services, clusters and instances
-//! (nacos-protocol.md, "Services over HTTP").
+//! Operations on naming that go through the Raft log: persistent instances, and settings of services,
+//! clusters and instances (nacos-protocol.md, "Services over HTTP").
 //!
 //! Whether a service has instances is looked up in the registry of this node, because the replicated state does not
 //! contain ephemeral ones. The state machine checks its own part again when the command is applied. Two concurrent
@@ -9,10 +9,10 @@
 use std::collections::HashSet;
 use std::sync::Arc;
 
-use super::{ServiceRegistry, wrong_kind_error};
+use super::{ServiceRegistry, instance_kind_mismatch_error};
 use crate::service::base::bugs;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
     Checker, ClusterMetadata, Filter, Instance, Kind, MetadataPatch, OverridePatch, Registry,
@@ -73,7 +73,7 @@ impl ServiceRegistry {
     /// deregistered.
     ///
     /// # Errors
-    /// The service has ephemeral instances; otherwise as for any write.
+    /// The service has ephemeral instances, or the Raft write fails.
     pub async fn register_persistent(
         &self,
         service: ServiceKey,
@@ -83,8 +83,8 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
-        if self.kind(&service) == Some(Kind::Ephemeral) {
-            return Err(wrong_kind_error(&named, Kind::Ephemeral));
+        if self.service_kind(&service) == Some(Kind::Ephemeral) {
+            return Err(instance_kind_mismatch_error(&named, Kind::Ephemeral));
         }
         let persistent = StoredInstance {
             instance: Arc::new(instance),
@@ -95,7 +95,7 @@ impl ServiceRegistry {
         }
         // An address has one instance per service (nacos-protocol.md, "Data model"). Its previous instance in another
         // cluster is removed only afterwards, so that consumers never see the service without it.
-        let before = |registry: &Registry, _| registry.persistent_in_other_clusters(&service, &endpoint);
+        let before = |registry: &Registry, _| registry.persistent_instances_in_other_clusters(&service, &endpoint);
         let before = self.discovery.with_registry(before);
         let command = Command::Naming(NamingCommand::InstancePut {
             service: service.clone(),
@@ -110,7 +110,7 @@ impl ServiceRegistry {
                 Ok(())
             }
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Ephemeral))
+                Err(instance_kind_mismatch_error(&named, Kind::Ephemeral))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -119,7 +119,7 @@ impl ServiceRegistry {
     /// Deregisters a persistent instance, even if this node does not know it.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub async fn deregister_persistent(
         &self,
         service: ServiceKey,
@@ -137,26 +137,26 @@ impl ServiceRegistry {
     /// Creates a service.
     ///
     /// # Errors
-    /// The service has settings or instances already; otherwise as for any write.
+    /// The service has settings or instances already, or the Raft write fails.
     pub async fn create_service(
         &self,
         service: ServiceKey,
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&set)?;
+        check_protect_threshold(&settings)?;
         let exists = naming_rejection_error(
             NamingRejection::ServiceExists,
             format!("specified service {} already exists!", service.grouped_name()),
         );
-        if self.kind(&service).is_some() {
+        if self.service_kind(&service).is_some() {
             return Err(exists);
         }
         match self
             .log
             .propose(
                 caller,
-                Command::Naming(NamingCommand::ServiceCreate { service, set }),
+                Command::Naming(NamingCommand::ServiceCreate { service, settings }),
             )
             .await?
         {
@@ -169,30 +169,30 @@ impl ServiceRegistry {
     /// Changes the settings of a service, except its kind.
     ///
     /// # Errors
-    /// The service does not exist; otherwise as for any write.
+    /// The service does not exist, or the Raft write fails.
     pub async fn update_service(
         &self,
         service: ServiceKey,
-        mut set: ServiceMetadata,
+        mut settings: ServiceMetadata,
         caller: &Caller,
     ) -> Result<()> {
-        check_threshold(&set)?;
+        check_protect_threshold(&settings)?;
         let named = service.grouped_name().to_owned();
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(service_not_found(&service));
         };
-        set.ephemeral = kind == Kind::Ephemeral;
+        settings.ephemeral = kind == Kind::Ephemeral;
         match self
             .log
             .propose(
                 caller,
-                Command::Naming(NamingCommand::ServicePut { service, set }),
+                Command::Naming(NamingCommand::ServicePut { service, settings }),
             )
             .await?
         {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -201,7 +201,7 @@ impl ServiceRegistry {
     /// Deletes a service and all settings of its clusters and instances.
     ///
     /// # Errors
-    /// The service does not exist or has instances; otherwise as for any write.
+    /// The service does not exist or has instances, or the Raft write fails.
     pub async fn delete_service(&self, service: ServiceKey, caller: &Caller) -> Result<()> {
         let missing = service_not_found(&service);
         let not_empty = naming_rejection_error(
@@ -211,7 +211,7 @@ impl ServiceRegistry {
                 service.grouped_name()
             ),
         );
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(missing);
         };
         if !self
@@ -220,10 +220,10 @@ impl ServiceRegistry {
         {
             return Err(not_empty);
         }
-        if self.kind(&service).is_none() {
+        if self.service_kind(&service).is_none() {
             // The service was created implicitly by registrations, so it is not in the log. Create it there first, so
             // that its deletion reaches every node.
-            let set = ServiceMetadata {
+            let settings = ServiceMetadata {
                 ephemeral: kind == Kind::Ephemeral,
                 ..ServiceMetadata::default()
             };
@@ -232,11 +232,11 @@ impl ServiceRegistry {
                 .log
                 .propose(
                     caller,
-                    Command::Naming(NamingCommand::ServiceCreate { service, set }),
+                    Command::Naming(NamingCommand::ServiceCreate { service, settings }),
                 )
                 .await?
             {
-                // Another request may have created it in the meantime.
+                // Another request may have created the service in the meantime.
                 Outcome::NamingDone | Outcome::NamingRefused(ServiceRejection::Exists) => {}
                 other => return Err(unexpected_outcome_error(other)),
             }
@@ -253,20 +253,20 @@ impl ServiceRegistry {
         }
     }
 
-    /// Changes the settings of a cluster, which need not have instances. The checker must have been validated by
-    /// [`checker`].
+    /// Changes the settings of a cluster, which need not have instances. The checker must have been validated
+    /// by [`validate_health_checker`].
     ///
     /// # Errors
-    /// The service does not exist; otherwise as for any write.
+    /// The service does not exist, or the Raft write fails.
     pub async fn update_cluster(
         &self,
         service: ServiceKey,
         cluster: &str,
-        set: ClusterMetadata,
+        settings: ClusterMetadata,
         caller: &Caller,
     ) -> Result<()> {
         let named = service.grouped_name().to_owned();
-        let Some(kind) = self.listed_kind(&service) else {
+        let Some(kind) = self.listed_service_kind(&service) else {
             return Err(naming_rejection_error(
                 NamingRejection::Other,
                 format!("service not found:{named}"),
@@ -275,13 +275,13 @@ impl ServiceRegistry {
         let command = Command::Naming(NamingCommand::ClusterPut {
             service,
             cluster: cluster.into(),
-            set,
+            settings,
             ephemeral: kind == Kind::Ephemeral,
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
             Outcome::NamingRefused(ServiceRejection::WrongKind) => {
-                Err(wrong_kind_error(&named, Kind::Persistent))
+                Err(instance_kind_mismatch_error(&named, Kind::Persistent))
             }
             other => Err(unexpected_outcome_error(other)),
         }
@@ -291,7 +291,7 @@ impl ServiceRegistry {
     /// exist yet. `meant` is its kind according to the request, if given.
     ///
     /// # Errors
-    /// The service does not exist or has instances of the other kind; otherwise as for any write.
+    /// The service does not exist or has instances of the other kind, or the Raft write fails.
     pub async fn set_instance(
         &self,
         service: ServiceKey,
@@ -300,11 +300,11 @@ impl ServiceRegistry {
         meant: Option<Kind>,
         caller: &Caller,
     ) -> Result<()> {
-        let kind = self.listed_kind(&service);
+        let kind = self.listed_service_kind(&service);
         if let (Some(holds), Some(meant)) = (kind, meant)
             && holds != meant
         {
-            return Err(wrong_kind_error(service.grouped_name(), holds));
+            return Err(instance_kind_mismatch_error(service.grouped_name(), holds));
         }
         if kind.is_none() {
             let namespace = service.namespace_id();
@@ -333,7 +333,7 @@ impl ServiceRegistry {
     /// Overrides some of the client's values of an instance.
     ///
     /// # Errors
-    /// The instance does not exist; otherwise as for any write.
+    /// The instance does not exist, or the Raft write fails.
     pub async fn patch_instance(
         &self,
         service: ServiceKey,
@@ -351,8 +351,9 @@ impl ServiceRegistry {
         self.put_override(&service, endpoint, patch, caller).await
     }
 
-    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that was taken offline
-    /// only removes that override. If its application has disabled it too, a second change overrides the application.
+    /// Changes an instance so that consumers see the values of `patch`. Enabling an instance that an operator
+    /// took offline first removes the operator override. If the application has disabled the instance too, a
+    /// second write overrides that.
     async fn put_override(
         &self,
         service: &ServiceKey,
@@ -377,7 +378,7 @@ impl ServiceRegistry {
     /// Changes the metadata of several instances. Returns those that exist, with their kind.
     ///
     /// # Errors
-    /// As for any write. If there are more than [`NAMING_BATCH_MAX`], some may have been changed.
+    /// The Raft write fails. With more than [`NAMING_BATCH_MAX`] instances, some may have been changed.
     pub async fn update_metadata_batch(
         &self,
         service: ServiceKey,
@@ -401,7 +402,8 @@ impl ServiceRegistry {
     /// Sets the health of a persistent instance that has no health checks. The instance need not be known.
     ///
     /// # Errors
-    /// The service has ephemeral instances, or this server checks the cluster; otherwise as for any write.
+    /// The service has ephemeral instances, health checks are enabled for the cluster, or the Raft write
+    /// fails.
     pub async fn set_health(
         &self,
         service: ServiceKey,
@@ -411,8 +413,8 @@ impl ServiceRegistry {
     ) -> Result<()> {
         let (place, cluster, unchecked) = self.discovery.with_registry(|registry, _| {
             let place = registry.find_endpoint(&service, &endpoint);
-            // As recorded from Nacos, a cluster named in the request decides whether there are checks, even if the
-            // instance is in another one.
+            // As in Nacos, the cluster named in the request determines whether health checks apply, even if
+            // the instance is in another cluster.
             let is_named = &*endpoint.cluster != Endpoint::DEFAULT_CLUSTER;
             let cluster = Arc::clone(if is_named {
                 &endpoint.cluster
@@ -424,13 +426,14 @@ impl ServiceRegistry {
             let is_none = |set: &ClusterMetadata| matches!(Checker::parse(&set.checker), Ok(Checker::None));
             (place, cluster, set.is_some_and(is_none))
         });
-        let kind = self.kind(&service);
+        let kind = self.service_kind(&service);
         let is_ephemeral = kind == Some(Kind::Ephemeral);
-        // Heartbeats count as a health check as well. Nacos gives the same response for an unknown service.
+        // Reject manual health updates for instances that are health-checked or send heartbeats. Nacos gives
+        // the same response for an unknown service.
         if !unchecked && (kind != Some(Kind::Persistent) || self.settings.health_checks != HealthChecks::Off)
         {
             return Err(naming_rejection_error(
-                NamingRejection::Checked,
+                NamingRejection::HealthCheckEnabled,
                 format!(
                     "health check is still working, service: {}, cluster: {cluster}",
                     service.grouped_name(),
@@ -440,24 +443,20 @@ impl ServiceRegistry {
         if is_ephemeral {
             let named = service.grouped_name();
             return Err(naming_rejection_error(
-                NamingRejection::Checked,
+                NamingRejection::HealthCheckEnabled,
                 format!(
                     "{named} has ephemeral instances: their health depends on their clients and cannot be set \
                      manually"
                 ),
             ));
         }
-        let command = Command::Naming(NamingCommand::Health(vec![(service, place, healthy)]));
-        match self.log.propose(caller, command).await? {
-            Outcome::NamingChanged(_) => Ok(()),
-            other => Err(unexpected_outcome_error(other)),
-        }
+        self.store_health(&[(service, place, healthy)], caller).await
     }
 
     /// Stores the health of persistent instances. Instances that no longer exist are skipped.
     ///
     /// # Errors
-    /// As for any write.
+    /// The Raft write fails.
     pub(in crate::service) async fn store_health(
         &self,
         changes: &[(ServiceKey, Endpoint, bool)],
@@ -484,8 +483,8 @@ impl ServiceRegistry {
         caller: &Caller,
     ) -> Result<()> {
         // Operator overrides for ephemeral instances that were synced from another site apply only locally.
-        if self.kind(service) == Some(Kind::Persistent) {
-            self.log.check_locally_owned(caller, &service.namespace_id())?;
+        if self.service_kind(service) == Some(Kind::Persistent) {
+            self.log.check_namespace_writable(caller, &service.namespace_id())?;
         }
         let command = Command::Naming(NamingCommand::OverridePut {
             service: service.clone(),
@@ -494,28 +493,30 @@ impl ServiceRegistry {
         });
         match self.log.propose(caller, command).await? {
             Outcome::NamingDone => Ok(()),
-            Outcome::NamingRefused(refusal @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
+            Outcome::NamingRefused(rejection @ ServiceRejection::TooLarge) => Err(naming_rejection_error(
                 NamingRejection::Instance,
-                refusal.to_string(),
+                rejection.to_string(),
             )),
             other => Err(unexpected_outcome_error(other)),
         }
     }
 
-    /// Returns the endpoint under which the registry stores an instance, whose address may be spelled differently.
+    /// Returns the endpoint under which the registry stores an instance, whose address may be formatted
+    /// differently.
     fn stored_endpoint(&self, service: &ServiceKey, there: &Endpoint) -> Endpoint {
         self.discovery
             .with_registry(|registry, _| registry.find_endpoint(service, there))
     }
 
-    /// As [`Registry::listed_kind`].
-    fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    /// Whether a listed service is ephemeral or persistent; an empty service has the kind of its last
+    /// instance.
+    fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
-            .with_registry(|registry, _| registry.listed_kind(service))
+            .with_registry(|registry, _| registry.listed_service_kind(service))
     }
 
-    /// The kind of instances of a service; `None` for one without instances and settings.
-    pub(in crate::service) fn kind(&self, service: &ServiceKey) -> Option<Kind> {
+    /// Whether a service is ephemeral or persistent; `None` if it has neither instances nor settings.
+    pub(in crate::service) fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.discovery
             .with_registry(|registry, _| registry.service_kind(service))
     }
@@ -558,7 +559,7 @@ fn service_not_found(service: &ServiceKey) -> Error {
 
 /// Validates the protection threshold. Any number is accepted, as in Nacos. Above 1, a service is always protected;
 /// below 0, never.
-fn check_threshold(set: &ServiceMetadata) -> Result<()> {
+fn check_protect_threshold(set: &ServiceMetadata) -> Result<()> {
     if set.protect_threshold.is_finite() {
         Ok(())
     } else {
@@ -590,7 +591,7 @@ mod tests {
     }
 
     #[test]
-    fn only_runnable_checkers_are_accepted() {
+    fn only_supported_health_checkers_are_accepted() {
         assert!(validate_health_checker("{\"type\":\"TCP\"}").is_ok());
         assert!(matches!(
             validate_health_checker("{\"type\":\"NOSUCH\"}"),

@@ -1,7 +1,7 @@
 //! gRPC clients of the registry. Their instances live as long as the connection, and they are notified of changes of
 //! the services that they subscribe to.
 
-mod withheld;
+mod denied_subscriptions;
 
 use std::collections::HashMap;
 use std::collections::hash_map::Entry;
@@ -13,12 +13,12 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::proxied::ProxiedClients;
+use super::proxied_clients::ProxiedClients;
 use super::subscribers::Subscribers;
-use super::wrong_kind_error;
+use super::instance_kind_mismatch_error;
 use crate::service::base::bugs;
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Filter, Instance, Stamp};
+use domain::naming::{Filter, Instance, Timestamp};
 use engine::capacity::OWN_RECORDS_MIN;
 use engine::clock;
 pub use engine::discovery::ResponseFormat;
@@ -26,7 +26,7 @@ use engine::discovery::{Discovery, Readiness};
 use engine::error::{Error, Result};
 use engine::metrics;
 pub use engine::push::NamingClientInfo;
-use engine::push::{NamingPush, NamingWatch, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
+use engine::push::{NamingPush, ClientSubscriptions, NamingWatcher, Slot, TooManySubscriptions, WatcherTask};
 use engine::shared_json::SharedJson;
 use engine::shutdown::Shutdown;
 
@@ -38,7 +38,8 @@ pub const BATCH_INSTANCES_MAX: usize = 10_000;
 const REMOVAL_BATCH_SIZE: usize = 1_000;
 /// Pause between two removal batches, so that other tasks can take the lock.
 const REMOVAL_BATCH_PAUSE: Duration = Duration::from_millis(1);
-/// Time for which the instances of a client that has moved stay listed. SDKs register them again within 3 s.
+/// Time for which the instances of a client that was redirected to another node stay listed. SDKs register
+/// them again within 3 s.
 const MOVE_GRACE: Duration = Duration::from_secs(10);
 /// Maximum number of services that a connection subscribes to. Gateways subscribe to all services.
 pub const SUBSCRIPTIONS_PER_CONNECTION_MAX: usize = 100_000;
@@ -58,10 +59,10 @@ pub struct NamingClient {
     id: Arc<str>,
     discovery: Arc<Discovery>,
     stopping: Shutdown,
-    form: ResponseFormat,
+    format: ResponseFormat,
     /// When the client was registered.
     opened: Instant,
-    watch: NamingWatch,
+    watch: ClientSubscriptions,
     /// Whether the client has ever deregistered an instance, as it does on graceful shutdown.
     has_deregistered: AtomicBool,
     /// Whether the client was asked to move to another node.
@@ -74,16 +75,17 @@ pub struct NamingClient {
 #[derive(Debug)]
 struct Subscription {
     slot: Slot,
-    /// Shared with the client's other subscriptions that have the same filter.
+    /// The instance filter, shared with the client's other subscriptions that have the same filter.
     filter: Arc<Filter>,
-    /// The version of the service that the client knows, from a response or from an acknowledged push.
-    known: Stamp,
-    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. An `Instant` has twice the size.
+    /// Version of the instance list that the client knows, from a response or from an acknowledged push.
+    known: Timestamp,
+    /// Nothing is pushed before this time, in µs since [`NamingClient::opened`]. Stored as an integer, which
+    /// is half the size of an `Instant`.
     held_until_us: u64,
 }
 
 impl Subscribers {
-    /// Registers a connection without instances and subscriptions. No other connection may use its ID before
+    /// Creates the naming client for a new connection. No other connection may use its ID before
     /// [`NamingClient::on_disconnect`] was called.
     pub fn open_client(&self, who: NamingClientInfo) -> NamingClient {
         NamingClient::new(&self.registry.discovery, &self.naming_push, &self.stopping, who)
@@ -128,7 +130,7 @@ impl NamingClient {
             id: Arc::clone(&who.id),
             discovery: Arc::clone(discovery),
             stopping: stopping.clone(),
-            form: ResponseFormat::for_grpc_client(&who.agent),
+            format: ResponseFormat::for_grpc_client(&who.agent),
             opened: clock::now(),
             watch: push.register_client(who),
             has_deregistered: AtomicBool::new(false),
@@ -150,7 +152,7 @@ impl NamingClient {
             )));
         }
         self.discovery.update(|registry, now_ms| {
-            registry.on_client_restoring(now_ms, &self.id);
+            registry.extend_reconnect_window(now_ms, &self.id);
             let room = registry.remaining_capacity(OWN_RECORDS_MIN);
             let room = room.min(
                 INSTANCES_PER_CONNECTION_MAX.saturating_sub(registry.instance_count_of_connection(&self.id)),
@@ -167,7 +169,7 @@ impl NamingClient {
                 return Ok(());
             }
             let done = registry.register_instance_batch(now_ms, &self.id, service, set);
-            done.map_err(|wrong| wrong_kind_error(service.grouped_name(), wrong.holds))
+            done.map_err(|wrong| instance_kind_mismatch_error(service.grouped_name(), wrong.holds))
         })
     }
 
@@ -203,12 +205,12 @@ impl NamingClient {
     /// The response to a subscribe request. It must be sent immediately, because pushes are delayed for it only
     /// briefly.
     pub fn subscribe_response(&self, service: &ServiceKey, filter: &Filter) -> SharedJson {
-        let (state, json) = self.discovery.initial_response(service, filter, self.form);
+        let (state, json) = self.discovery.initial_response(service, filter, self.format);
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = state;
             subscription.held_until_us = self.earliest_push_us();
         }
-        let agent = &self.watcher().who.agent;
+        let agent = &self.watcher().client.agent;
         if !SDKS_USING_SUBSCRIBE_RESPONSE
             .iter()
             .any(|sdk| agent.starts_with(sdk))
@@ -218,35 +220,35 @@ impl NamingClient {
         json
     }
 
-    /// Pushes a subscribed service, even if the client should know its current state.
+    /// Pushes a subscribed service, even if the client should already have its current instance list.
     pub fn push(&self, service: &ServiceKey) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
-            subscription.known = Stamp::default();
+            subscription.known = Timestamp::default();
         }
         self.watcher()
             .marks
-            .mark(WatcherTask::Service(service.clone()), clock::now());
+            .mark_dirty(WatcherTask::Service(service.clone()), clock::now());
     }
 
-    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is pushed
-    /// once it has.
+    /// Like [`NamingClient::subscribe`], for use while this node has not loaded all instances. The service is
+    /// pushed once loading is complete.
     ///
     /// # Errors
-    /// As for [`NamingClient::subscribe`].
+    /// Same as [`NamingClient::subscribe`].
     pub fn subscribe_deferred(&self, service: &ServiceKey, filter: &Filter) -> Result<()> {
         let service = self.add_subscription(service, filter).inspect_err(|_| {
             self.metrics().refused.fetch_add(1, Relaxed);
         })?;
         self.watcher()
             .marks
-            .mark(WatcherTask::Service(service), clock::now());
+            .mark_dirty(WatcherTask::Service(service), clock::now());
         Ok(())
     }
 
     fn add_subscription(&self, service: &ServiceKey, filter: &Filter) -> Result<ServiceKey> {
         self.lock_denied_subscriptions().remove(service);
         self.discovery
-            .update(|registry, now_ms| registry.on_client_restoring(now_ms, &self.id));
+            .update(|registry, now_ms| registry.extend_reconnect_window(now_ms, &self.id));
         let full = || Error::Overloaded(TooManySubscriptions.to_string());
         let mut subscriptions = self.subscriptions();
         let is_full = subscriptions.len() >= SUBSCRIPTIONS_PER_CONNECTION_MAX;
@@ -271,7 +273,7 @@ impl NamingClient {
                 let subscription = Subscription {
                     slot,
                     filter,
-                    known: Stamp::default(),
+                    known: Timestamp::default(),
                     held_until_us: self.earliest_push_us(),
                 };
                 // All subscribers of a service share its name in memory.
@@ -322,26 +324,27 @@ impl NamingClient {
     /// see the instances.
     pub fn on_disconnect(&self) {
         self.end_subscriptions();
-        if self.stopping.has_begun() || bugs::keeps_instances() {
+        if self.stopping.has_begun() || bugs::keeps_dead_instances() {
             return;
         }
         match self.is_moving.load(Relaxed) {
-            true => self.retain_instances_during_move(),
+            true => self.retain_instances_during_redirect(),
             false => self.remove_instances(),
         }
     }
 
-    /// Records that the client was asked to move, so closing its connection does not mean that its instances are gone.
-    pub fn expect_move(&self) {
+    /// Records that the client was redirected to another node, so closing its connection does not mean that
+    /// its instances are gone.
+    pub fn mark_redirected(&self) {
         self.is_moving.store(true, Relaxed);
     }
 
-    fn retain_instances_during_move(&self) {
+    fn retain_instances_during_redirect(&self) {
         let (discovery, id) = (Arc::clone(&self.discovery), Arc::clone(&self.id));
         discovery.update(|registry, now_ms| registry.retain_connection_instances(now_ms, &id));
-        self.stopping.spawn_while_running(async move {
+        self.stopping.spawn_until_shutdown(async move {
             tokio::time::sleep(MOVE_GRACE).await;
-            while discovery.update(|registry, now_ms| registry.release_retained_batch(now_ms, &id)) {
+            while discovery.update(|registry, now_ms| registry.remove_retained_instance_batch(now_ms, &id)) {
                 tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
             }
         });
@@ -381,7 +384,7 @@ impl NamingClient {
                 .update(|registry, now_ms| registry.disconnect_incrementally(now_ms, &id, REMOVAL_BATCH_SIZE))
         };
         if some() {
-            self.stopping.spawn_while_running(async move {
+            self.stopping.spawn_until_shutdown(async move {
                 while some() {
                     tokio::time::sleep(REMOVAL_BATCH_PAUSE).await;
                 }
@@ -389,8 +392,13 @@ impl NamingClient {
         }
     }
 
-    pub(in crate::service) fn metrics(&self) -> &metrics::NamingPush {
-        &self.watch.push().metrics
+    /// During a burst of subscriptions, the time until which this client's pushes are batched.
+    pub(in crate::service) fn batch_deadline(&self) -> Option<Instant> {
+        self.watch.naming_push().batch_deadline()
+    }
+
+    pub(in crate::service) fn metrics(&self) -> &metrics::NamingPushMetrics {
+        &self.watch.naming_push().metrics
     }
 
     /// True once this node knows all instances of a service.
@@ -403,25 +411,25 @@ impl NamingClient {
     }
 
     /// The earliest time at which a change of the service may be pushed; `None` without a subscription.
-    pub(in crate::service) fn earliest_push(&self, service: &ServiceKey) -> Option<Instant> {
+    pub(in crate::service) fn earliest_push_time(&self, service: &ServiceKey) -> Option<Instant> {
         let held_until_us = self.subscriptions().get(service)?.held_until_us;
         Some(self.opened + Duration::from_micros(held_until_us))
     }
 
-    /// The instance list to push now, with its version stamp. `None` if the client already knows that state or is not
-    /// subscribed.
-    pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Stamp, SharedJson)> {
+    /// The instance list to push now, with its version. `None` if the client already knows that state or is
+    /// not subscribed.
+    pub(in crate::service) fn pending_push(&self, service: &ServiceKey) -> Option<(Timestamp, SharedJson)> {
         let (filter, known) = {
             let subscriptions = self.subscriptions();
             let subscription = subscriptions.get(service)?;
             (Arc::clone(&subscription.filter), subscription.known)
         };
         self.discovery
-            .update_for_subscriber(service, &filter, self.form, known)
+            .update_for_subscriber(service, &filter, self.format, known)
     }
 
-    /// Records that the client knows this state of the service.
-    pub(in crate::service) fn record_known_state(&self, service: &ServiceKey, state: Stamp) {
+    /// Records that the client has this version of the service's instance list.
+    pub(in crate::service) fn record_known_version(&self, service: &ServiceKey, state: Timestamp) {
         if let Some(subscription) = self.subscriptions().get_mut(service) {
             subscription.known = subscription.known.max(state);
         }

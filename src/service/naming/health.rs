@@ -9,10 +9,10 @@ use std::time::Duration;
 use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
-use crate::service::base::shared::SharedDependencies;
+use crate::service::base::dependencies::SharedDependencies;
 use crate::service::peer_queries::{InstanceName, PeerQuerier, PeerQuery};
 use domain::model::{Endpoint, ServiceKey};
-use engine::probe::{InstanceKey, Probes};
+use engine::probe::{InstanceKey, ProbeRunner};
 
 /// Maximum number of instances, and total bytes of their names, in a peer query. For additional instances, only local
 /// details are shown.
@@ -33,7 +33,8 @@ pub struct HealthReport {
     pub health_age_ms: Option<u64>,
     /// The last health check.
     pub check: Option<CheckReport>,
-    /// True if the instance's connection through a proxy has closed, and it is kept until its client reconnects.
+    /// True if the instance's connection through a proxy has closed, and it is kept registered until its
+    /// client reconnects.
     pub is_kept: bool,
 }
 
@@ -63,15 +64,15 @@ impl HealthReport {
     }
 }
 
-/// Timeout for the reports of peers.
+/// Timeout for instance health reports from peers.
 const PEER_TIMEOUT: Duration = Duration::from_secs(1);
 
 /// Reports about the health of instances, for operators.
 #[derive(Debug)]
 pub struct HealthReports {
     registry: Arc<ServiceRegistry>,
-    probes: Arc<Probes>,
-    others: PeerQuerier,
+    probes: Arc<ProbeRunner>,
+    peers: PeerQuerier,
 }
 
 impl HealthReports {
@@ -79,12 +80,12 @@ impl HealthReports {
     pub fn new(
         shared: &SharedDependencies,
         registry: Arc<ServiceRegistry>,
-        probes: Arc<Probes>,
+        probes: Arc<ProbeRunner>,
     ) -> HealthReports {
         HealthReports {
             registry,
             probes,
-            others: shared.others.clone(),
+            peers: shared.peers.clone(),
         }
     }
 
@@ -106,15 +107,15 @@ impl HealthReports {
         let question = PeerQuery::Health {
             instances: asked.collect(),
         };
-        // An unreachable member would only delay the response.
+        // Query only connected members: an unreachable one would delay the response.
         let connected = self.registry.discovery.reachable_members();
         let ask = self
-            .others
+            .peers
             .query_selected::<Vec<HealthReport>>(&question, |member| connected.contains(&member.id.0));
         // Responding without the reports of other nodes is better than responding late.
         let others = tokio::time::timeout(PEER_TIMEOUT, ask).await.unwrap_or_default();
-        for (_, answer) in others {
-            for (report, other) in reports.iter_mut().zip(answer.unwrap_or_default()) {
+        for (_, response) in others {
+            for (report, other) in reports.iter_mut().zip(response.unwrap_or_default()) {
                 report.merge(other);
             }
         }
@@ -128,7 +129,7 @@ impl HealthReports {
             .with_registry(|registry, _| registry.instance(service, endpoint).is_some())
     }
 
-    /// Handles the query of a peer.
+    /// Handles a peer's query for instance health reports.
     pub(in crate::service) fn handle_query(&self, instances: &[InstanceName]) -> Vec<HealthReport> {
         let instances: Vec<_> = instances.iter().map(InstanceName::key).collect();
         self.local_reports(&instances)
@@ -154,7 +155,7 @@ impl HealthReports {
             let checks = self.probes.last_checks(some);
             for (report, last) in reports.iter_mut().skip(checked).zip(checks) {
                 report.check = last.map(|(age, last)| CheckReport {
-                    age_ms: millis(age),
+                    age_ms: duration_to_ms(age),
                     error: last.failure.map(|failure| failure.to_string()),
                     failures: last.failures,
                 });
@@ -164,7 +165,7 @@ impl HealthReports {
     }
 }
 
-fn millis(age: Duration) -> u64 {
+fn duration_to_ms(age: Duration) -> u64 {
     u64::try_from(age.as_millis()).unwrap_or(u64::MAX)
 }
 
@@ -174,7 +175,7 @@ mod tests {
     use domain::model::NamespaceId;
 
     #[test]
-    fn merge_keeps_newest_and_ignores_age_of_different_health() {
+    fn merge_keeps_newest_and_ignores_age_if_health_differs() {
         let check = |age_ms| CheckReport {
             age_ms,
             ..CheckReport::default()

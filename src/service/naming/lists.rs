@@ -21,10 +21,10 @@ use engine::error::{Error, NamingRejection, Result};
 /// Maximum size of a compiled regular expression.
 const REGEX_BYTES_MAX: usize = 1 << 20;
 
-/// Number of names that are visited under one lock.
+/// Number of service names that are scanned per acquisition of the registry lock.
 const SCAN_BATCH_SIZE: usize = 1_000;
 
-/// A range of a list.
+/// Offset and limit for paging through a list.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct ListRange {
     /// Number of elements before the range.
@@ -45,7 +45,7 @@ impl ListRange {
     }
 }
 
-/// Search criteria of an operator.
+/// Filter for the service list that operators see.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct ServiceFilter {
     /// Substring of the service name, or a regular expression.
@@ -80,7 +80,7 @@ pub struct ListedService {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's numbers of instances and clusters.
-    pub tally: ServiceCounts,
+    pub counts: ServiceCounts,
     /// Protection threshold: if the fraction of healthy instances is at or below this, all are shown as healthy.
     pub protect_threshold: f64,
 }
@@ -92,24 +92,24 @@ pub enum ServiceState {
     Down,
     /// Some instances are unhealthy.
     Failing,
-    /// The service is healthy. Instances that were taken offline are not a problem.
-    Fine,
+    /// The service is healthy. Instances that were taken offline do not count as unhealthy.
+    Healthy,
 }
 
 impl ListedService {
     /// Whether the service needs attention.
     pub fn state(&self) -> ServiceState {
-        match &self.tally {
+        match &self.counts {
             tally if tally.instances > 0 && tally.serving == 0 => ServiceState::Down,
             tally if tally.unhealthy_online_count() > 0 => ServiceState::Failing,
-            _ => ServiceState::Fine,
+            _ => ServiceState::Healthy,
         }
     }
 
     /// True if the protection threshold is reached.
-    pub fn is_protected(&self) -> bool {
-        let share = self.tally.healthy as f64 / self.tally.instances as f64;
-        self.protect_threshold > 0.0 && self.tally.instances > 0 && share <= self.protect_threshold
+    pub fn is_protect_threshold_reached(&self) -> bool {
+        let share = self.counts.healthy as f64 / self.counts.instances as f64;
+        self.protect_threshold > 0.0 && self.counts.instances > 0 && share <= self.protect_threshold
     }
 }
 
@@ -119,7 +119,7 @@ pub struct ServiceDescription {
     /// Name of the service.
     pub service: ServiceKey,
     /// The service's settings; the defaults if it was only created by registrations.
-    pub set: ServiceMetadata,
+    pub settings: ServiceMetadata,
     /// The service's clusters, including those with settings but without instances.
     pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,
 }
@@ -169,8 +169,8 @@ impl ServiceRegistry {
         Page::new(page, count, names)
     }
 
-    /// Services that match and that the client may see, and their total number. Visits the whole namespace if there are
-    /// criteria.
+    /// Services that match and that the client may see, and their total number. Scans the whole namespace
+    /// unless the filter is empty.
     pub fn find_services(
         &self,
         namespace: &NamespaceId,
@@ -178,7 +178,7 @@ impl ServiceRegistry {
         window: ListRange,
         visible: &VisibilityFilter,
     ) -> (usize, Vec<ListedService>) {
-        // A longer page is collected below, so that requests of clients are served in between.
+        // Larger pages are collected in batches below, so that client requests are served in between.
         let is_short = window.take <= SCAN_BATCH_SIZE;
         if is_short && wanted.matches_all() && visible.is_unrestricted() {
             return self.discovery.with_registry(|registry, _| {
@@ -278,10 +278,10 @@ impl ServiceRegistry {
                     clusters.insert(Arc::clone(&endpoint.cluster), default_cluster_metadata());
                 }
             }
-            let ephemeral = registry.listed_kind(service) == Some(domain::naming::Kind::Ephemeral);
+            let ephemeral = registry.listed_service_kind(service) == Some(domain::naming::Kind::Ephemeral);
             Some(ServiceDescription {
                 service: service.clone(),
-                set: overlay.service.unwrap_or(ServiceMetadata {
+                settings: overlay.service.unwrap_or(ServiceMetadata {
                     ephemeral,
                     ..ServiceMetadata::default()
                 }),
@@ -290,11 +290,11 @@ impl ServiceRegistry {
         })
     }
 
-    /// As [`ServiceRegistry::describe`].
+    /// Returns a service with its settings and clusters.
     ///
     /// # Errors
     /// There is no such listed service.
-    pub fn require_description(&self, service: &ServiceKey) -> Result<ServiceDescription> {
+    pub fn describe_or_not_found(&self, service: &ServiceKey) -> Result<ServiceDescription> {
         self.describe(service).ok_or_else(|| Error::Naming {
             refusal: NamingRejection::NoService,
             text: format!(
@@ -375,15 +375,15 @@ fn listed_service(registry: &Registry, service: &ServiceKey) -> ListedService {
     let clusters = registry
         .operator_settings(service)
         .map(|overlay| &overlay.clusters);
-    let mut tally = registry.service_counts(service);
-    // A cluster with settings counts even if it has no instances.
+    let mut counts = registry.service_counts(service);
+    // The service's cluster count includes clusters that have settings but no instances.
     if let Some(clusters) = clusters.filter(|clusters| !clusters.is_empty()) {
         let used = registry.instances(service).map(|(place, _)| &place.cluster);
-        tally.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();
+        counts.clusters = used.chain(clusters.keys()).collect::<BTreeSet<_>>().len();
     }
     ListedService {
         service: service.clone(),
-        tally,
+        counts,
         protect_threshold: set.map_or(0.0, |set| set.protect_threshold),
     }
 }
@@ -397,7 +397,7 @@ struct NameMatcher<'a> {
 
 impl NameMatcher<'_> {
     fn new(text: &str, ignores_case: bool) -> NameMatcher<'_> {
-        // Dots occur in most names, and match the same names when treated literally.
+        // A dot alone does not make the text a regular expression: most service names contain literal dots.
         let is_expression = text.contains(['*', '+', '?', '|', '^', '$', '\\', '[', '(', '{']);
         let compile = || {
             RegexBuilder::new(&expand_wildcards(text))
@@ -476,7 +476,7 @@ mod tests {
         assert_eq!(ListRange::from_page(0, 10), window(0, 10));
         assert_eq!(ListRange::from_page(-5, 10), window(0, 10));
         assert_eq!(ListRange::from_page(2, -1), window(0, 0));
-        let most = ListRange::from_page(i64::MAX, i64::MAX);
-        assert_eq!(most.skip, usize::MAX, "past every end");
+        let max = ListRange::from_page(i64::MAX, i64::MAX);
+        assert_eq!(max.skip, usize::MAX, "past every end");
     }
 }

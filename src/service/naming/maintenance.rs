@@ -14,8 +14,8 @@ impl ServiceRegistry {
     /// exist.
     ///
     /// # Errors
-    /// As for any write; some instances may have been changed.
-    pub async fn enable_instances(
+    /// The Raft write fails; some instances may have been changed.
+    pub async fn set_instances_enabled(
         &self,
         chosen: Vec<(ServiceKey, Endpoint)>,
         enabled: bool,
@@ -25,7 +25,7 @@ impl ServiceRegistry {
         if until_ms.is_some() {
             self.log.require_feature(
                 Feature::TimedMaintenance,
-                "taking instances offline for a limited time needs",
+                "requests to take instances offline for a limited time",
             )?;
         }
         let mut services = BTreeMap::<ServiceKey, Vec<Endpoint>>::new();

@@ -5,7 +5,7 @@ use serde::Serialize;
 use super::ServiceRegistry;
 use super::subscribers::Subscribers;
 use super::switches::ServerStatus;
-use engine::metrics::{Page, names, process};
+use engine::metrics::{MetricsWriter, names, process};
 
 /// `/v1/ns/operator/metrics?onlyStatus=false`. Fields and names are those of Nacos 2.5.
 #[derive(Debug, Serialize)]
@@ -15,12 +15,12 @@ pub struct NamingMetrics {
     service_count: usize,
     instance_count: usize,
     subscribe_count: usize,
-    /// Instances written by this node, and persistent ones that it checks. On a single node these are all instances, as
-    /// recorded from Nacos.
+    /// Number of instances that were registered through this node, plus persistent ones that it
+    /// health-checks. On a single node these are all instances, as observed in Nacos.
     responsible_instance_count: usize,
     client_count: usize,
     connection_based_client_count: usize,
-    /// Each instance registered over HTTP counts as a client.
+    /// Number of ephemeral HTTP clients; each instance registered over HTTP counts as one.
     ephemeral_ip_port_client_count: usize,
     persistent_ip_port_client_count: usize,
     responsible_client_count: usize,
@@ -47,7 +47,7 @@ impl Subscribers {
         let (services, instances, connections, kept, own) =
             self.registry.discovery.with_registry(|registry, _| {
                 let (connections, kept) = registry.connection_counts();
-                let own = registry.own_record_count();
+                let own = registry.local_record_count();
                 let (services, instances) = (registry.listed_service_count(), registry.instance_count());
                 (services, instances, connections, kept, own)
             });
@@ -60,7 +60,7 @@ impl Subscribers {
             }
         });
         let persistent: usize = of_services.iter().map(|(_, count)| count).sum();
-        // Persistent instances that this node checks.
+        // Persistent instances that this node health-checks.
         let here = of_services
             .iter()
             .filter(|(service, _)| self.registry.discovery.is_responsible(service));
@@ -78,14 +78,14 @@ impl Subscribers {
             ephemeral_ip_port_client_count: beating,
             persistent_ip_port_client_count: persistent,
             responsible_client_count: connections + beating.min(own) + checked,
-            cpu: machine.load_share,
+            cpu: machine.load_ratio,
             load: machine.load,
-            mem: machine.memory_share,
+            mem: machine.memory_ratio,
         }
     }
 
     /// Adds the metrics of the registry.
-    pub(in crate::service) fn render_naming_metrics(&self, page: &mut Page) {
+    pub(in crate::service) fn render_naming_metrics(&self, page: &mut MetricsWriter) {
         let (services, instances) = self
             .registry
             .discovery
@@ -95,9 +95,9 @@ impl Subscribers {
             (&names::NAMING_SERVICES, services),
             (&names::NAMING_INSTANCES, instances),
             (&names::NAMING_OWN_RECORDS, figures.own_records),
-            (&names::NAMING_COPIES, figures.copies),
-            (&names::NAMING_ANSWER_BYTES, figures.answer_bytes),
-            (&names::NAMING_UDP, self.udp_push.count()),
+            (&names::NAMING_COPIES, figures.replicated_records),
+            (&names::NAMING_ANSWER_BYTES, figures.response_cache_bytes),
+            (&names::NAMING_UDP, self.udp_push.subscription_count()),
             (&names::NAMING_FORWARDED, figures.forwarded),
             (&names::DISTRO_PEERS, figures.distro.peers),
             (&names::DISTRO_ABSENT, figures.distro.absent),

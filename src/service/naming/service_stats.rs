@@ -3,7 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::subscribers::Subscribers;
-use crate::service::peer_queries::{NamedService, PeerQuery};
+use crate::service::peer_queries::{QueriedService, PeerQuery};
 use domain::model::ServiceKey;
 use engine::clock;
 
@@ -26,11 +26,11 @@ impl Subscribers {
     /// Statistics of these services, in the same order. Subscribers are counted on all connected nodes.
     pub async fn service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let mut notes = self.local_service_stats(services);
-        let question = PeerQuery::ServiceNotes(services.iter().map(NamedService::from_key).collect());
-        for answer in self.others.query_connected::<Vec<ServiceStats>>(&question).await {
-            for (note, other) in notes.iter_mut().zip(answer) {
+        let question = PeerQuery::ServiceNotes(services.iter().map(QueriedService::from_key).collect());
+        for response in self.peers.query_connected::<Vec<ServiceStats>>(&question).await {
+            for (note, other) in notes.iter_mut().zip(response) {
                 note.subscribers += other.subscribers;
-                // The node that has registered an instance may know more than this one.
+                // The node that has registered an instance may know an earlier failure time than this node.
                 note.failing_since_ms = match (note.failing_since_ms, other.failing_since_ms) {
                     (Some(one), Some(other)) => Some(one.min(other)),
                     (one, other) => one.or(other),
@@ -40,7 +40,7 @@ impl Subscribers {
         notes
     }
 
-    /// Handles [`PeerQuery::ServiceNotes`].
+    /// Returns this node's statistics of these services, for [`PeerQuery::ServiceNotes`].
     pub(in crate::service) fn local_service_stats(&self, services: &[ServiceKey]) -> Vec<ServiceStats> {
         let (wall_ms, now) = (clock::wall_ms(), clock::now());
         let note = |service: &ServiceKey| {

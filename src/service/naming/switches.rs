@@ -1,8 +1,8 @@
 //! Runtime switches of naming, with the names that Nacos uses (`SwitchDomain`).
 //!
-//! A switch is set on all nodes through the log, or with `debug=true` on a single node. In the latter case it is lost
-//! after a restart, or when the same switch is set on all nodes. Most switches exist only so that tools find them.
-//! These have an effect:
+//! A switch is set on all nodes through the Raft log, or with `debug=true` on a single node. In the latter
+//! case it is lost after a restart, or when the same switch is set on all nodes. Most switches exist only so
+//! that tools find them. These have an effect:
 //!
 //! | switch | effect |
 //! |---|---|
@@ -23,19 +23,19 @@ use serde::{Deserialize, Serialize};
 
 use super::ServiceRegistry;
 use crate::service::base::caller::Caller;
-use crate::service::base::outcome::unexpected_outcome_error;
+use crate::service::base::error_mapping::unexpected_outcome_error;
 use domain::kinds::StoredKind;
 use domain::state::{Command, Event, NAMING_SWITCH_BYTES_MAX, NamingCommand, Outcome, Reader};
 use engine::discovery::Discovery;
 use engine::error::{Error, Result};
 
-/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short one would
-/// overload the servers.
+/// Minimum heartbeat interval that can be set, in milliseconds. All clients would use it, so a very short
+/// interval would overload the servers.
 const HEARTBEAT_INTERVAL_MIN_MS: u64 = 1_000;
 /// Maximum number of prefixes in `limitedUrlMap`. Every request is compared with all of them.
 const LIMITED_URLS_MAX: usize = 100;
 
-/// All switches, as shown by the API.
+/// All naming switches, as shown by the API.
 #[derive(Clone, Debug, PartialEq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub struct Switches {
@@ -184,7 +184,7 @@ impl Default for Switches {
 
 impl Switches {
     /// Lowest version of an SDK that is notified over UDP.
-    pub fn push_version(&self, sdk: Sdk) -> &str {
+    pub fn min_push_version(&self, sdk: Sdk) -> &str {
         match sdk {
             Sdk::Java => &self.push_java_version,
             Sdk::Go => &self.push_go_version,
@@ -259,26 +259,26 @@ impl Switches {
 pub struct SwitchStore {
     current: ArcSwap<Switches>,
     values: Mutex<SwitchOverrides>,
-    /// The running registry, which applies some of the switches.
+    /// The service registry, which applies some of the switches.
     discovery: Arc<Discovery>,
     state: Arc<Reader>,
 }
 
-/// Values by name. For switches with several values (`pushVersion`) the name includes the part after a colon.
+/// Switch values by name. `pushVersion` has one entry per SDK, named `pushVersion:<sdk>`.
 type SwitchValues = BTreeMap<Box<str>, Box<str>>;
 
 #[derive(Debug, Default)]
 struct SwitchOverrides {
     /// Values set on all nodes, from the log.
-    everywhere: SwitchValues,
+    cluster_wide: SwitchValues,
     /// Values set on this node only. They take precedence.
-    here: SwitchValues,
+    local: SwitchValues,
 }
 
 impl SwitchOverrides {
     fn switches(&self) -> Switches {
         let mut switches = Switches::default();
-        for (name, value) in self.everywhere.iter().chain(&self.here) {
+        for (name, value) in self.cluster_wide.iter().chain(&self.local) {
             let entry = name.split(':').next().unwrap_or_default();
             if let Err(error) = switches.set(entry, value) {
                 // The switch was probably set by a newer version.
@@ -305,19 +305,19 @@ impl SwitchStore {
         Ok(Arc::new(board))
     }
 
-    /// The current switches.
+    /// The current naming switches.
     pub fn current(&self) -> arc_swap::Guard<Arc<Switches>> {
         self.current.load()
     }
 
-    /// Applies changes from the log. Called on the applier's thread, in log order.
+    /// Applies switch changes from the Raft log. Called on the Raft apply thread, in log order.
     pub fn on_change(&self, events: &[Event]) {
         for event in events {
             match event {
                 Event::NamingSwitched { name, value, .. } if is_switch(name) => {
                     let mut values = self.lock();
-                    values.here.remove(name);
-                    values.everywhere.insert(name.clone(), value.clone());
+                    values.local.remove(name);
+                    values.cluster_wide.insert(name.clone(), value.clone());
                     tracing::warn!(
                         name = &**name,
                         value = &**value,
@@ -339,7 +339,7 @@ impl SwitchStore {
         let read = self.state.naming_switches();
         let read = read.map_err(|error| Error::Internal(error.to_string()))?;
         let mut values = self.lock();
-        values.everywhere = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
+        values.cluster_wide = read.into_iter().filter(|(name, _)| is_switch(name)).collect();
         self.publish(&values);
         Ok(())
     }
@@ -347,7 +347,7 @@ impl SwitchStore {
     fn set_local(&self, name: Box<str>, value: &str) {
         tracing::warn!(name = &*name, value, "changed a naming switch on this node");
         let mut values = self.lock();
-        values.here.insert(name, value.into());
+        values.local.insert(name, value.into());
         self.publish(&values);
     }
 
@@ -355,7 +355,7 @@ impl SwitchStore {
     /// published last.
     fn publish(&self, values: &SwitchOverrides) {
         let switches = values.switches();
-        self.discovery.set_expiry(switches.health_check_enabled);
+        self.discovery.set_expiry_enabled(switches.health_check_enabled);
         self.current.store(Arc::new(switches));
     }
 
@@ -366,15 +366,16 @@ impl SwitchStore {
 }
 
 impl ServiceRegistry {
-    /// The current switches.
+    /// The current naming switches.
     pub fn switches(&self) -> arc_swap::Guard<Arc<Switches>> {
-        self.board.current()
+        self.switch_store.current()
     }
 
     /// Sets a switch on all nodes, or only on this one if `here` is true.
     ///
     /// # Errors
-    /// There is no such switch, or the value is invalid; on all nodes also as for any write. Nothing is changed.
+    /// There is no such switch, or the value is invalid; a cluster-wide change can also fail like any Raft
+    /// write. Nothing is changed.
     pub async fn set_switch(&self, entry: &str, value: &str, here: bool, caller: &Caller) -> Result<()> {
         Switches::default().set(entry, value)?;
         if value.len() > NAMING_SWITCH_BYTES_MAX {
@@ -384,7 +385,7 @@ impl ServiceRegistry {
         }
         let name = storage_name(entry, value);
         if here {
-            self.board.set_local(name, value);
+            self.switch_store.set_local(name, value);
             return Ok(());
         }
         let value = value.into();
@@ -406,12 +407,13 @@ impl ServiceRegistry {
     }
 }
 
-/// False for the other kinds of entries that share the switch table.
+/// Whether an entry of the switch table is a naming switch; the table also stores settings documents, such as
+/// webhooks.
 fn is_switch(name: &str) -> bool {
     StoredKind::from_switch_name(name) == StoredKind::Switch
 }
 
-/// The name under which a value is stored.
+/// The name under which a switch value is stored.
 fn storage_name(entry: &str, value: &str) -> Box<str> {
     match value.split_once(':') {
         Some((sdk, _)) if entry == "pushVersion" => format!("{entry}:{sdk}").into(),
@@ -489,7 +491,7 @@ fn parse_limited_urls(value: &str) -> Result<BTreeMap<String, u16>> {
         };
         if urls.len() > LIMITED_URLS_MAX {
             return Err(Error::Invalid(format!(
-                "more than {LIMITED_URLS_MAX} limited urls"
+                "limitedUrlMap can contain at most {LIMITED_URLS_MAX} URL prefixes"
             )));
         }
     }
@@ -533,7 +535,7 @@ mod tests {
         }
         assert!(!switches.health_check_enabled);
         assert_eq!(switches.client_beat_interval, 7_000);
-        assert_eq!(switches.push_version(Sdk::Go), "1.2.3");
+        assert_eq!(switches.min_push_version(Sdk::Go), "1.2.3");
         assert_eq!(
             switches.limited_url_map.get("/nacos/v1/ns/instance/list"),
             Some(&503)
@@ -573,14 +575,16 @@ mod tests {
             ("pushVersion", "java:2.0.0"),
         ];
         for (entry, value) in entries {
-            values.everywhere.insert(storage_name(entry, value), value.into());
+            values
+                .cluster_wide
+                .insert(storage_name(entry, value), value.into());
         }
-        values.here.insert("clientBeatInterval".into(), "9000".into());
-        values.everywhere.insert("ofANewerVersion".into(), "1".into());
+        values.local.insert("clientBeatInterval".into(), "9000".into());
+        values.cluster_wide.insert("ofANewerVersion".into(), "1".into());
         let shown = values.switches();
         assert!(!shown.health_check_enabled);
         assert_eq!(shown.client_beat_interval, 9_000);
-        let versions = [Sdk::Go, Sdk::Java, Sdk::C].map(|sdk| shown.push_version(sdk));
+        let versions = [Sdk::Go, Sdk::Java, Sdk::C].map(|sdk| shown.min_push_version(sdk));
         assert_eq!(versions, ["1.2.3", "2.0.0", "1.0.12"]);
     }
 

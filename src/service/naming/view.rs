@@ -10,7 +10,7 @@ impl ServiceRegistry {
     ///
     /// # Errors
     /// This node has not loaded all instances yet. The query can safely be retried.
-    pub fn view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
+    pub fn consumer_view(&self, service: &ServiceKey, filter: &Filter) -> Result<View> {
         self.check_service_readable(service)?;
         let view = self
             .discovery
@@ -24,7 +24,7 @@ impl ServiceRegistry {
     /// There is no such instance.
     pub fn instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> Result<InstanceView> {
         let found = self.discovery.with_registry(|registry, _| {
-            // The address may be spelled differently.
+            // Look up the stored endpoint: the request may format the same address differently.
             let place = registry.find_endpoint(service, endpoint);
             let place = if place.cluster == endpoint.cluster {
                 &place
@@ -55,7 +55,7 @@ impl ServiceRegistry {
     }
 
     /// True if an ephemeral instance has this address.
-    pub fn has_ephemeral(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+    pub fn has_ephemeral_instance(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         self.discovery.with_registry(|registry, _| {
             let found = registry.instance(service, &registry.find_endpoint(service, endpoint));
             found.is_some_and(|seen| seen.ephemeral)
@@ -68,7 +68,7 @@ impl ServiceRegistry {
     }
 
     /// True if this node is responsible for the heartbeats and health checks of a service.
-    pub fn is_responsible(&self, service: &ServiceKey) -> bool {
+    pub fn is_responsible_for_service(&self, service: &ServiceKey) -> bool {
         self.discovery.is_responsible(service)
     }
 }

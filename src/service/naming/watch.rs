@@ -7,6 +7,8 @@
 //!   changed service and receives the current lists later.
 //! - A connection carries one large list at a time. The next one is built after the acknowledgement.
 //! - A state that the client already knows, from a response or from a push that covered several changes, is not pushed.
+//! - During a subscription storm, the pushes to a client are sent in batches, so that they share a system call and
+//!   superseded lists are skipped.
 //! - Until this node has loaded all instances, nothing is pushed, because clients would trust an empty list.
 
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
@@ -16,9 +18,9 @@ use tokio::time::Instant;
 use super::client::NamingClient;
 use super::subscribers::Subscribers;
 use domain::model::ServiceKey;
-use domain::naming::Stamp;
+use domain::naming::Timestamp;
 use engine::clock;
-use engine::push::{ItemSelection, MarkedItems, Outbox, PushRetryPolicy, RunningPushes, WatcherTask};
+use engine::push::{ItemSelection, DirtyItems, Outbox, PushRetryPolicy, InFlightPushes, WatcherTask};
 use engine::shared_json::SharedJson;
 
 /// Sends messages to a client.
@@ -41,8 +43,8 @@ const UNACKNOWLEDGED_BYTES_MAX: usize = 64 << 10;
 /// A push in flight.
 struct InFlightPush {
     subject: WatcherTask,
-    /// The state of the service that the push contains.
-    state: Stamp,
+    /// Version of the instance list that the push contains.
+    state: Timestamp,
     at: Instant,
     bytes: usize,
 }
@@ -50,7 +52,7 @@ struct InFlightPush {
 /// Pushes in flight and their total size.
 #[derive(Default)]
 struct UnacknowledgedPushes {
-    pushes: RunningPushes<InFlightPush>,
+    pushes: InFlightPushes<InFlightPush>,
     bytes: usize,
 }
 
@@ -60,7 +62,7 @@ impl UnacknowledgedPushes {
         self.pushes.add(sent, push);
     }
 
-    /// As [`RunningPushes::wait_for_completed`].
+    /// Waits until pushes complete, and returns each with whether the client acknowledged it.
     async fn wait_for_completed(&mut self) -> Vec<(InFlightPush, bool)> {
         let ended = self.pushes.next_completed().await;
         self.bytes -= ended.iter().map(|(sent, _)| sent.bytes).sum::<usize>();
@@ -69,70 +71,90 @@ impl UnacknowledgedPushes {
 }
 
 impl Subscribers {
-    /// Serves a client as long as it is connected; never returns.
+    /// Pushes service changes to a client as long as it is connected; never returns.
     ///
     /// # Cancel safety
     /// The future must be dropped together with the connection. Changes that were not sent are lost.
-    pub async fn serve(&self, client: &NamingClient, pusher: &impl NamingPusher) {
+    pub async fn run_push_loop(&self, client: &NamingClient, pusher: &impl NamingPusher) {
         let may_push = || self.registry.switches().push_enabled;
-        serve(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
+        run_push_loop(client, pusher, &self.metrics.grpc.pushes.retried, may_push).await;
     }
 }
 
-/// Serves a client. While `may_push` returns false, an operator has disabled pushes; afterwards the client gets the
-/// current lists.
-async fn serve(
+/// Pushes service changes to a client. While `may_push` returns false, an operator has disabled pushes;
+/// afterwards the client gets the current lists.
+async fn run_push_loop(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     retried: &AtomicU64,
     may_push: impl Fn() -> bool,
 ) {
     let mut outbox = Outbox::new(PushRetryPolicy::FIXED_INTERVAL);
-    let mut under_way = UnacknowledgedPushes::default();
+    let mut in_flight = UnacknowledgedPushes::default();
+    let marks = &client.watcher().marks;
+    // While this is set, changes accumulate without waking the task, and nothing is sent.
+    let mut batch_deadline = None;
     loop {
-        send_due_pushes(client, pusher, &mut outbox, &mut under_way, &may_push);
-        retried.fetch_add(outbox.take_retries(), Relaxed);
-        let rest_ends = outbox.next_deadline();
+        if batch_deadline.is_none() {
+            send_due_pushes(client, pusher, &mut outbox, &mut in_flight, &may_push);
+            retried.fetch_add(outbox.take_retry_count(), Relaxed);
+        }
+        let deadline = batch_deadline.or(outbox.next_deadline());
         tokio::select! {
-            due = client.watcher().marks.wait_for_changes() => enqueue_changes(client, due, &mut outbox),
-            ended = under_way.wait_for_completed() => {
+            changes = marks.wait_for_changes(), if batch_deadline.is_none() => {
+                enqueue_changes(client, changes, &mut outbox);
+                batch_deadline = client.batch_deadline();
+            }
+            completed = in_flight.wait_for_completed() => {
                 // Pending changes are read before the probe response is processed: a deregistration that arrived before
                 // the response requires a new probe.
-                if let Some(due) = client.watcher().marks.take() {
-                    enqueue_changes(client, due, &mut outbox);
+                if let Some(changes) = marks.take() {
+                    enqueue_changes(client, changes, &mut outbox);
                 }
-                for (sent, taken) in ended {
-                    on_push_result(client, sent, taken, &mut outbox);
+                for (push, is_acknowledged) in completed {
+                    on_push_result(client, push, is_acknowledged, &mut outbox);
                 }
             }
-            () = tokio::time::sleep_until(rest_ends.unwrap_or_else(clock::now)), if rest_ends.is_some() => {
+            () = sleep_until_deadline(deadline) => {
+                batch_deadline = None;
+                if let Some(changes) = marks.take() {
+                    enqueue_changes(client, changes, &mut outbox);
+                }
                 outbox.release_due_retries(clock::now());
             }
         }
     }
 }
 
-/// Sends everything that may be sent now.
+/// Sleeps until the deadline, or forever if there is none.
+async fn sleep_until_deadline(deadline: Option<Instant>) {
+    match deadline {
+        Some(deadline) => tokio::time::sleep_until(deadline).await,
+        None => std::future::pending().await,
+    }
+}
+
+/// Sends all pushes that are due.
 fn send_due_pushes(
     client: &NamingClient,
     pusher: &impl NamingPusher,
     outbox: &mut Outbox<WatcherTask>,
-    under_way: &mut UnacknowledgedPushes,
+    in_flight: &mut UnacknowledgedPushes,
     may_push: &impl Fn() -> bool,
 ) {
-    while under_way.bytes < UNACKNOWLEDGED_BYTES_MAX
-        && let Some((subject, since)) = outbox.take()
+    while in_flight.bytes < UNACKNOWLEDGED_BYTES_MAX
+        && let Some((subject, since)) = outbox.take_next_push()
     {
         let at = clock::now();
         match &subject {
-            WatcherTask::Proof => {
+            WatcherTask::LivenessCheck => {
                 let sent = InFlightPush {
                     subject,
-                    state: Stamp::default(),
+                    state: Timestamp::default(),
                     at,
                     bytes: 0,
                 };
-                under_way.add(sent, pusher.probe_liveness());
+                in_flight.add(sent, pusher.probe_liveness());
             }
             WatcherTask::Service(service) if !may_push() || !client.is_service_loaded(service) => {
                 let _again = outbox.on_failure(&subject, at);
@@ -147,7 +169,7 @@ fn send_due_pushes(
                         at,
                         bytes: json.size_bytes(),
                     };
-                    under_way.add(sent, pusher.send_notification(json));
+                    in_flight.add(sent, pusher.send_notification(json));
                 }
                 None => outbox.cancel_sent_push(&subject),
             },
@@ -162,8 +184,8 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
     } = sent;
     let now = clock::now();
     match (&subject, taken) {
-        (WatcherTask::Proof, true) => {
-            // If another probe is due, only the response to that one counts.
+        (WatcherTask::LivenessCheck, true) => {
+            // If another liveness probe is pending, ignore this response and wait for the next one.
             if outbox.on_ack(&subject) {
                 client.reregister_hidden_instances();
             }
@@ -171,30 +193,30 @@ fn on_push_result(client: &NamingClient, sent: InFlightPush, taken: bool, outbox
         (WatcherTask::Service(service), true) => {
             let cost = now.saturating_duration_since(at);
             client.metrics().record_ack(cost);
-            client.record_known_state(service, state);
+            client.record_known_version(service, state);
             outbox.on_ack(&subject);
         }
         (WatcherTask::Service(service), false) => {
             client.metrics().failed.fetch_add(1, Relaxed);
-            if client.earliest_push(service).is_some() {
+            if client.earliest_push_time(service).is_some() {
                 outbox.on_failure(&subject, now);
             } else {
                 outbox.cancel_sent_push(&subject);
             }
         }
-        (WatcherTask::Proof, false) => drop(outbox.on_failure(&subject, now)),
+        (WatcherTask::LivenessCheck, false) => drop(outbox.on_failure(&subject, now)),
     }
 }
 
-/// Adds changed services to the outbox.
-fn enqueue_changes(client: &NamingClient, due: MarkedItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
-    // The selection of all items is never used for naming clients.
-    let ItemSelection::Some(subjects) = due.which else {
+/// Adds changed services to the client's push queue.
+fn enqueue_changes(client: &NamingClient, due: DirtyItems<WatcherTask>, outbox: &mut Outbox<WatcherTask>) {
+    // Changes for naming clients always name individual services, never "all".
+    let ItemSelection::Some(subjects) = due.selection else {
         return;
     };
     for subject in subjects {
         match &subject {
-            WatcherTask::Proof => outbox.mark_pending(subject, due.since),
+            WatcherTask::LivenessCheck => outbox.enqueue(subject, due.since),
             WatcherTask::Service(service) => enqueue_service(client, service.clone(), due.since, outbox),
         }
     }
@@ -206,11 +228,11 @@ fn enqueue_service(
     since: Instant,
     outbox: &mut Outbox<WatcherTask>,
 ) {
-    match client.earliest_push(&service) {
+    match client.earliest_push_time(&service) {
         Some(at) if at > clock::now() => {
-            outbox.mark_pending_after_delay(WatcherTask::Service(service), since, at)
+            outbox.enqueue_delayed(WatcherTask::Service(service), since, at)
         }
-        Some(_) => outbox.mark_pending(WatcherTask::Service(service), since),
+        Some(_) => outbox.enqueue(WatcherTask::Service(service), since),
         None => {}
     }
 }

@@ -23,7 +23,7 @@ use engine::error::{Error, Result};
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Delay before retrying an attempt that may succeed later, for example once there is a quorum again.
 const RETRY_DELAY: Duration = Duration::from_millis(500);
-/// A scheduled time that was missed by more than this is not published late.
+/// Maximum delay after its scheduled time at which a proposal is still published, in milliseconds.
 const PUBLISH_LATENESS_MAX_MS: i64 = 3_600_000;
 
 /// Wakes [`run_scheduled_publisher`] when a scheduled time may have changed.
@@ -33,7 +33,7 @@ pub struct ScheduleWaker {
 }
 
 impl ScheduleWaker {
-    /// Wakes the scheduler after relevant state changes. Called on the applier's thread; never blocks.
+    /// Wakes the scheduler after relevant state changes. Called on the Raft apply thread; never blocks.
     pub fn on_change(&self, events: &[Event]) {
         let concerns =
             |event: &Event| matches!(event, Event::ProposalsChanged { .. } | Event::Reloaded { .. });
@@ -49,8 +49,8 @@ pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<
     let publishing = FailureLog::new("publishing a scheduled proposal");
     while proposals.wait_until_due_as_leader().await {
         let state = Arc::clone(&proposals.state);
-        if let Some(all) = reading.check_blocking(move || state.scheduled_proposals()).await {
-            publishing.check(proposals.publish_all_due(all, &wall_clock).await);
+        if let Some(all) = reading.run_blocking(move || state.scheduled_proposals()).await {
+            publishing.record_result(proposals.publish_all_due(all, &wall_clock).await);
         }
         if time_until_due(proposals.state.next_scheduled_time_ms(), clock::wall_ms()) == Some(Duration::ZERO)
         {
@@ -59,16 +59,16 @@ pub async fn run_scheduled_publisher(proposals: Arc<Proposals>, wall_clock: Arc<
     }
 }
 
-/// Closes proposals that have stayed outdated, and removes the contents of those that ended long ago. Runs until its
-/// task is cancelled.
+/// Closes proposals that have been out of date for a long time, and removes the contents of those that ended
+/// long ago. Runs until its task is cancelled.
 pub async fn run_proposal_cleanup(proposals: Arc<Proposals>, wall_clock: Arc<WallClock>, interval: Duration) {
     let clearing = FailureLog::new("removing old proposals");
     loop {
         sleep(interval).await;
         let may_clear = proposals.log.consensus().status().leads()
             && proposals.state.has_feature(Feature::ProposalChecks);
-        if may_clear && let Some(now_ms) = wall_clock.stable_now_ms(interval) {
-            clearing.check(proposals.clean_up_old_proposals(now_ms).await);
+        if may_clear && let Some(now_ms) = wall_clock.now_ms_if_stable_for(interval) {
+            clearing.record_result(proposals.clean_up_old_proposals(now_ms).await);
         }
     }
 }
@@ -84,7 +84,7 @@ impl Proposals {
     async fn wait_until_due_as_leader(&self) -> bool {
         let mut status = self.log.consensus().status_changes();
         loop {
-            // A notification since the state was read is stored, so no change is missed.
+            // `Notify` keeps a notification that was sent after the state was read, so no change is missed.
             let changed = self.schedules.changed.notified();
             match time_until_due(self.state.next_scheduled_time_ms(), clock::wall_ms()) {
                 None => changed.await,
@@ -113,9 +113,10 @@ impl Proposals {
             let Some(due_ms) = proposal.scheduled_time_ms().filter(|due_ms| *due_ms <= now_ms) else {
                 break;
             };
-            // After a clock jump, a scheduled time may only appear to be missed. Abandoning it could not be undone.
+            // After a clock jump, a scheduled time may only appear to be missed. Cancelling the schedule
+            // would be irreversible.
             let is_in_doubt =
-                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.settled_now_ms().is_none();
+                now_ms - due_ms > PUBLISH_LATENESS_MAX_MS && wall_clock.now_ms_if_no_recent_jump().is_none();
             if !is_in_doubt && !proposal.has_common_target(&waiting) {
                 match self.publish_now(&proposal, now_ms - due_ms).await {
                     Ok(()) => continue,
@@ -140,24 +141,28 @@ impl Proposals {
             return Err(error);
         }
         // The reason is sent to the audit log and webhooks, which must not receive config contents.
-        let why = without_content_excerpt(&error.to_string()).to_owned();
+        let reason = without_content_excerpt(&error.to_string()).to_owned();
         if self
             .edit_unless_changed(Edit::Fail {
                 id,
                 revision,
-                why: why.clone(),
+                why: reason.clone(),
             })
             .await?
         {
-            tracing::warn!(proposal = id, error = why, "failed to publish scheduled proposal");
+            tracing::warn!(
+                proposal = id,
+                error = reason,
+                "failed to publish scheduled proposal"
+            );
         }
         Ok(())
     }
 
     async fn try_to_publish(&self, proposal: &Proposal, late_ms: i64) -> Result<u64> {
         if late_ms > PUBLISH_LATENESS_MAX_MS {
-            let why = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
-            return Err(Error::Invalid(why.to_owned()));
+            let reason = "the scheduled time was missed by more than an hour: publish the proposal now, or reschedule it";
+            return Err(Error::Invalid(reason.to_owned()));
         }
         let server = Caller::default();
         let publish = Edit::Publish {
@@ -171,7 +176,7 @@ impl Proposals {
 
     async fn clean_up_old_proposals(&self, now_ms: i64) -> Result<()> {
         for edit in self
-            .read_tables(move |state| state.proposal_cleanup_edits(now_ms))
+            .read_storage(move |state| state.proposal_cleanup_edits(now_ms))
             .await?
         {
             self.edit_unless_changed(edit).await?;

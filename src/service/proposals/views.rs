@@ -52,13 +52,13 @@ pub struct ApprovalRulesView {
 }
 
 impl Proposals {
-    /// The proposals that the caller may read, the newest first, or only the one with the number `id`.
+    /// The proposals that the caller may read, the newest first, or only the one with the ID `id`.
     ///
     /// # Errors
-    /// The tables cannot be read.
+    /// Reading from storage fails.
     pub async fn list(&self, caller: &Caller, id: Option<u64>) -> Result<Vec<ListedProposal>> {
         let (access, caller) = (Arc::clone(&self.access), caller.clone());
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             let mut found = match id {
                 Some(id) => Vec::from_iter(state.proposal(id)?),
                 None => state.proposals()?,
@@ -87,7 +87,7 @@ impl Proposals {
     /// Problems that would block a proposal that was just opened or changed. If they cannot be determined, a warning
     /// says so.
     pub async fn warnings(&self, id: u64) -> Vec<String> {
-        let found = self.read_tables(move |state| {
+        let found = self.read_storage(move |state| {
             let now_ms = clock::wall_ms();
             let shown = state.proposal_views(Vec::from_iter(state.proposal(id)?), now_ms)?;
             let Some(shown) = shown.first() else {
@@ -101,23 +101,23 @@ impl Proposals {
     /// The contents of a proposal, in the order of its configs.
     ///
     /// # Errors
-    /// The proposal does not exist, the caller may not read it, or the tables cannot be read.
+    /// The proposal does not exist, the caller may not read it, or reading from storage fails.
     pub async fn proposed_contents(&self, caller: &Caller, id: u64) -> Result<Vec<ProposedContent>> {
         let turn = Arc::clone(&self.reviews).acquire_owned().await;
         let proposal = self.require_proposal(id).await?;
         check_proposal_permission(&self.access, caller, &proposal, Action::Read)?;
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             let _turn = turn;
-            state.review_contents(&proposal)
+            state.contents_for_review(&proposal)
         })
         .await
     }
 
-    /// The rules of a namespace. Administrators also see their effect, or the effect that the `wanted` rules would
-    /// have.
+    /// The approval rules of a namespace. Administrators also see their effect, or the effect that the
+    /// `wanted` rules would have.
     ///
     /// # Errors
-    /// The requested rules would be rejected, or the tables cannot be read.
+    /// The requested rules would be rejected, or reading from storage fails.
     pub async fn rules(
         &self,
         caller: &Caller,
@@ -145,7 +145,7 @@ impl Proposals {
                 .map(|rule| rule.to_stored_form(has_checks))
                 .collect();
         }
-        self.read_tables(move |state| {
+        self.read_storage(move |state| {
             Ok(ApprovalRulesView {
                 rules,
                 programs: automated_writers(state, &namespace)?,
@@ -185,7 +185,7 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     state.for_each_audit_row(None, |_, record| {
         rows += 1;
         let is_about_it =
-            Record::parse_proposal_number(&record.target).is_some_and(|(id, _)| id == proposal.id);
+            Record::parse_proposal_id(&record.target).is_some_and(|(id, _)| id == proposal.id);
         match &*record.action {
             "proposal.open" if is_about_it => is_changed = false,
             "proposal.change" | "proposal.schedule" if is_about_it && record.user != user => {}
@@ -197,8 +197,8 @@ fn is_changed_by_others(state: &Reader, proposal: &Proposal, user: &str) -> Read
     Ok(is_changed)
 }
 
-/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail under a
-/// rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
+/// The non-user clients that have changed configs of a namespace within 30 days; these programs would fail
+/// under an approval rule. Maps token names, or addresses of anonymous clients, to their numbers of changes.
 fn automated_writers(state: &Reader, namespace: &NamespaceId) -> ReadResult<BTreeMap<String, u64>> {
     let (directory, since_ms) = (state.access_directory(), clock::wall_ms() - LOOKBACK_MS);
     let (begin, mut found, mut rows) = (format!("{}:", namespace.as_public_str()), BTreeMap::new(), 0);

@@ -1,9 +1,9 @@
 //! Alerts that the leader raises in addition to changes: services without instances, unreachable nodes, blocked logins,
 //! and failed backups.
 //!
-//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it is raised,
-//! and when it is resolved. The alerts that the receiver has accepted are stored with the position of the hook, as far
-//! as they fit. A new leader may therefore repeat an alert, but never omits one.
+//! Alerts have no numbered rows. A message reports the difference from the previous one: each alert when it
+//! is raised, and when it is resolved. The alerts that the receiver has accepted are stored with the position
+//! of the webhook, as far as they fit. A new leader may therefore repeat an alert, but never omits one.
 
 use std::collections::BTreeSet;
 
@@ -13,12 +13,13 @@ use super::filter::{WebhookEventKind, WebhookFilter};
 use domain::kinds::{AuditSubject, StoredKind};
 use domain::model::{NamespaceId, ServiceKey};
 
-/// Maximum size of the alerts that are stored with a position, in bytes.
+/// Maximum size of the alerts that are stored with a webhook's delivery position, in bytes.
 const STORED_BYTES_MAX: usize = 8_192;
-/// Number of known alerts above which alerts are dropped for services that are no longer in the list of lost services.
+/// Number of tracked alerts above which the alerts of services that have left the lost-service list are
+/// evicted.
 const KNOWN_ALERTS_MAX: usize = 2_000;
-/// Maximum number of notices that are queued for a receiver. Above this limit, the newest ones about services and
-/// logins are dropped.
+/// Maximum number of alert notifications that are queued for a webhook. Above this limit, the newest ones
+/// about services and logins are dropped.
 const QUEUED_NOTICES_MAX: usize = 5_000;
 
 /// A problem that is reported to webhooks.
@@ -28,19 +29,20 @@ pub(in crate::service) struct Alert {
     pub(super) kind: WebhookEventKind,
     /// The affected object: `namespace:group:naming/service`, or the address of a node or of a client.
     pub(super) target: String,
-    /// The details that a node reports.
+    /// Details of the problem, as reported by the affected node.
     #[serde(default, skip_serializing_if = "String::is_empty")]
     pub(super) reason: String,
 }
 
 impl Alert {
-    /// The identity of the alert, which does not include the reason.
-    fn identity(&self) -> (WebhookEventKind, &str) {
+    /// The key by which alerts are deduplicated; it does not include the reason.
+    fn dedup_key(&self) -> (WebhookEventKind, &str) {
         (self.kind, &self.target)
     }
 
-    /// Priority when not all alerts fit: lower ranks come first, because clients can cause any number of the others.
-    fn rank(&self) -> u8 {
+    /// Priority when alerts must be dropped because of a size limit; lower ranks are kept first. Service and
+    /// login alerts rank last, because clients can trigger any number of them.
+    fn priority_rank(&self) -> u8 {
         match self.kind {
             WebhookEventKind::Node => 0,
             WebhookEventKind::Backup | WebhookEventKind::Proxy => 1,
@@ -63,7 +65,7 @@ impl Alert {
     }
 }
 
-/// An alert in a message.
+/// A raised or resolved alert in a webhook message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(super) struct AlertNotice {
@@ -73,20 +75,21 @@ pub(super) struct AlertNotice {
     pub(super) is_over: bool,
 }
 
-/// The result of one check by the leader.
+/// The alerts found by one of the leader's periodic cluster checks.
 #[derive(Debug, Default)]
 pub(super) struct AlertCheckResult {
-    pub(super) present: BTreeSet<Alert>,
-    /// Nodes that were unreachable in this check. They have not recovered, even if it is too early to report them.
-    pub(super) silent: BTreeSet<Alert>,
+    pub(super) active: BTreeSet<Alert>,
+    /// Nodes that were unreachable in this check. Existing alerts for them stay active, even if they have not
+    /// been unreachable long enough to raise a new one.
+    pub(super) unreachable: BTreeSet<Alert>,
 }
 
-/// The alert state of one hook.
+/// The alert state of one webhook.
 #[derive(Debug, Default)]
 pub(super) struct HookAlerts {
     /// The active alerts, as the receiver will know them once it has accepted all queued notices.
     known: BTreeSet<Alert>,
-    /// Notices for the next messages, by rank, and then oldest first.
+    /// Alert notifications waiting to be sent, by priority, and then oldest first.
     pub(super) waiting: Vec<AlertNotice>,
 }
 
@@ -108,18 +111,18 @@ impl HookAlerts {
         has_instances: impl Fn(&ServiceKey) -> bool,
     ) -> u64 {
         let going_on: BTreeSet<_> = found
-            .present
+            .active
             .iter()
-            .chain(&found.silent)
-            .map(Alert::identity)
+            .chain(&found.unreachable)
+            .map(Alert::dedup_key)
             .collect();
         let is_over = |trouble: &Alert| match trouble.kind {
             WebhookEventKind::Service => trouble.service().is_none_or(|key| has_instances(&key)),
-            _ => !going_on.contains(&trouble.identity()),
+            _ => !going_on.contains(&trouble.dedup_key()),
         };
         let (over, known): (BTreeSet<_>, BTreeSet<_>) =
             std::mem::take(&mut self.known).into_iter().partition(is_over);
-        let identities: BTreeSet<_> = known.iter().map(Alert::identity).collect();
+        let identities: BTreeSet<_> = known.iter().map(Alert::dedup_key).collect();
         let is_new = |trouble: &&Alert| {
             let is_wanted = trouble.kind != WebhookEventKind::Service
                 || filter.matches_resource(StoredKind::Service, &trouble.target);
@@ -127,17 +130,17 @@ impl HookAlerts {
                 trouble.kind == WebhookEventKind::Proxy && filter.has_kind(WebhookEventKind::Service);
             (filter.has_kind(trouble.kind) || is_of_services)
                 && is_wanted
-                && !identities.contains(&trouble.identity())
+                && !identities.contains(&trouble.dedup_key())
                 && !is_over(trouble)
         };
-        let started: Vec<_> = found.present.iter().filter(is_new).cloned().collect();
+        let started: Vec<_> = found.active.iter().filter(is_new).cloned().collect();
         self.known = known;
         self.known.extend(started.iter().cloned());
         if self.known.len() > KNOWN_ALERTS_MAX {
             self.known
-                .retain(|trouble| going_on.contains(&trouble.identity()));
+                .retain(|trouble| going_on.contains(&trouble.dedup_key()));
         }
-        // The end of a lockout, or of keeping instances for a proxy, needs no notice.
+        // No notice is sent when a login lockout or a proxy failure alert ends.
         let over = over
             .into_iter()
             .filter(|trouble| !matches!(trouble.kind, WebhookEventKind::Login | WebhookEventKind::Proxy));
@@ -146,19 +149,20 @@ impl HookAlerts {
             .chain(started.into_iter().map(|trouble| (trouble, false)));
         self.waiting
             .extend(notices.map(|(trouble, is_over)| AlertNotice { trouble, is_over }));
-        self.waiting.sort_by_key(|notice| notice.trouble.rank());
+        self.waiting.sort_by_key(|notice| notice.trouble.priority_rank());
         let left_out = self.waiting.len().saturating_sub(QUEUED_NOTICES_MAX);
         self.waiting.truncate(QUEUED_NOTICES_MAX);
         left_out as u64
     }
 
-    /// The alerts to store with the position; `None` until the receiver has accepted everything.
+    /// The alerts to store with the webhook's delivery position; `None` until the receiver has accepted
+    /// everything.
     pub(super) fn alerts_to_persist(&self) -> Option<BTreeSet<Alert>> {
         if !self.waiting.is_empty() {
             return None;
         }
         let mut ranked: Vec<_> = self.known.iter().collect();
-        ranked.sort_by_key(|problem| problem.rank());
+        ranked.sort_by_key(|problem| problem.priority_rank());
         let mut bytes = 0;
         let fitting = ranked.into_iter().take_while(|problem| {
             bytes += serde_json::json!(problem).to_string().len() + 1;
@@ -184,13 +188,13 @@ mod tests {
 
     fn check_result_with_alerts(problems: impl IntoIterator<Item = Alert>) -> AlertCheckResult {
         AlertCheckResult {
-            present: problems.into_iter().collect(),
-            silent: BTreeSet::new(),
+            active: problems.into_iter().collect(),
+            unreachable: BTreeSet::new(),
         }
     }
 
-    /// Targets of the notices for a hook of the namespace `prod`, and whether each is resolved. The receiver accepts
-    /// them.
+    /// Simulates a successful delivery to a webhook for the namespace `prod`. Returns each alert's target,
+    /// and whether it is resolved.
     fn deliver_notices(
         problems: &mut HookAlerts,
         found: &AlertCheckResult,
@@ -221,11 +225,12 @@ mod tests {
         assert_eq!(deliver_notices(&mut problems, &found, false), started);
         assert_eq!(deliver_notices(&mut problems, &found, false), []);
 
-        // A new leader knows of no lost service, and has missed the node only once. Neither counts as recovered.
+        // A new leader has an empty lost-service list, and has seen the node unreachable only once. It must
+        // resolve neither alert.
         let mut problems = HookAlerts::new(problems.alerts_to_persist().expect("nothing waits"));
         let first_look = AlertCheckResult {
-            present: BTreeSet::new(),
-            silent: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
+            active: BTreeSet::new(),
+            unreachable: BTreeSet::from([alert(WebhookEventKind::Node, NODE)]),
         };
         assert_eq!(deliver_notices(&mut problems, &first_look, false), []);
         assert_eq!(
@@ -240,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn alert_flood_does_not_hide_lost_node() {
+    fn alert_flood_does_not_hide_unreachable_node() {
         let services = |from: usize| {
             (from..from + 1_000)
                 .map(|number| alert(WebhookEventKind::Service, &format!("prod:g:naming/s{number}")))

@@ -1,7 +1,8 @@
-//! Delivers the messages of one hook.
+//! Delivers the messages of one webhook.
 //!
-//! Each hook has a task on every node, but only the leader's task sends. A partitioned node may believe for a few
-//! seconds that it is still the leader; a change may then be sent twice, which receivers must expect anyway.
+//! Each webhook has a task on every node, but only the leader's task sends. A partitioned node may believe
+//! for a few seconds that it is still the leader; a change may then be sent twice, which receivers must
+//! expect anyway.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,13 +13,13 @@ use super::Webhooks;
 use super::alerts::{AlertCheckResult, HookAlerts};
 use super::attempts::DeliveryAttempt;
 use super::filter::WebhookFilter;
-use super::hook::{DeliveryPosition, Hook};
+use super::hook::{DeliveryPosition, Webhook};
 use super::message::{self, CHANGES_MAX};
-use super::sender::{ReceiverResponse, Sender};
+use super::sender::{ReceiverResponse, WebhookSender};
 use crate::service::base::caller::Caller;
 use crate::service::base::documents;
 use crate::service::base::failure_log::FailureLog;
-use crate::service::base::outcome::table_read_error;
+use crate::service::base::error_mapping::table_read_error;
 use domain::model::ServiceKey;
 use domain::state::{AuditRows, ReadError, Reader, Record};
 use engine::clock;
@@ -27,7 +28,7 @@ use engine::error::{Error, Result};
 
 /// Interval at which new audit log rows are read.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
-/// Changes are batched until there was none for [`POLL_INTERVAL`], but no longer than this.
+/// Maximum batching delay. A batch is sent earlier if no change arrives for [`POLL_INTERVAL`].
 const BATCH_DELAY_MAX: Duration = Duration::from_secs(30);
 /// Backoff delays after failed attempts; the last one is repeated.
 const RETRY_DELAYS: [Duration; 3] = [
@@ -35,41 +36,42 @@ const RETRY_DELAYS: [Duration; 3] = [
     Duration::from_secs(30),
     Duration::from_mins(10),
 ];
-/// The server stops retrying after failing for this long.
+/// The server stops retrying a webhook after failing for this long.
 const GIVE_UP_AFTER_MS: i64 = 86_400_000;
 /// Minimum interval between writes of the delivery position to the Raft log.
 const STORE_INTERVAL: Duration = Duration::from_secs(10);
-/// Interval at which the position is written even if nothing was sent.
+/// Interval at which a webhook's delivery position is stored even if nothing was sent.
 const IDLE_STORE_INTERVAL: Duration = Duration::from_mins(10);
 /// Maximum retry delay that a receiver can request. The minimum is the first of [`RETRY_DELAYS`].
 const RETRY_AFTER_MAX: Duration = Duration::from_hours(1);
-/// Status with which a receiver requests no more messages.
+/// HTTP status with which a webhook receiver asks to stop all deliveries.
 const STATUS_GONE: u16 = 410;
 /// Status for a message that is larger than the receiver allows.
 const STATUS_PAYLOAD_TOO_LARGE: u16 = 413;
-/// Number of rows that are read at a time.
+/// Number of audit log rows that are read at a time.
 const READ_BATCH_SIZE: usize = 2_000;
-/// A restored cluster numbers its rows from where the backup ended, so receivers may have seen these numbers. Its
-/// messages therefore add the restore time in milliseconds, multiplied by this factor. No cluster makes this many
-/// changes in a millisecond, and the sum stays below 2^53, which any JSON parser can represent.
+/// A cluster that was restored from a backup reuses audit log row IDs that webhook receivers may have seen.
+/// Its messages therefore offset the IDs by the restore time in milliseconds, multiplied by this factor. No
+/// cluster makes this many changes in a millisecond, and the sum stays below 2^53, which any JSON parser can
+/// represent.
 const RESTORE_OFFSET_PER_MS: u64 = 1_000;
 
-/// Delivers the messages of the hook with this number whenever this node is the leader. Runs until its task is
+/// Delivers the messages of the webhook with this ID whenever this node is the leader. Runs until its task is
 /// cancelled.
-pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
-    let mut delivery: Option<Delivery> = None;
-    let failures = FailureLog::new("reading or storing the changes for a webhook");
+pub async fn run_delivery_loop(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: u32) {
+    let mut delivery: Option<WebhookDeliveryState> = None;
+    let failures = FailureLog::new("reading the audit log or storing the delivery position for a webhook");
     loop {
         webhooks.wait_until(|webhooks| webhooks.is_enabled(number)).await;
         sleep(POLL_INTERVAL).await;
         let stepped = async {
-            delivery = Delivery::current(&webhooks, number, delivery.take())?;
+            delivery = WebhookDeliveryState::reuse_or_create(&webhooks, number, delivery.take())?;
             match &mut delivery {
-                Some(delivery) => delivery.step(&webhooks, &registry).await,
+                Some(delivery) => delivery.poll_and_send(&webhooks, &registry).await,
                 None => Ok(()),
             }
         };
-        failures.check(
+        failures.record_result(
             stepped
                 .await
                 .map_err(|error: Error| format!("webhook {number}: {error}")),
@@ -77,13 +79,13 @@ pub async fn deliver(webhooks: Arc<Webhooks>, registry: Arc<Discovery>, number: 
     }
 }
 
-/// The rows that a filter selects.
-fn selected_rows(
+/// The audit log rows that match a webhook's filter.
+fn matching_audit_rows(
     state: &Reader,
     filter: &WebhookFilter,
     rows: Vec<(u64, Record)>,
 ) -> std::result::Result<Vec<(u64, Record)>, ReadError> {
-    // A proposal that ended long ago has no configs.
+    // The configs of a proposal that was closed long ago are no longer stored.
     let proposed = |id| {
         Ok(state
             .proposal(id)?
@@ -92,21 +94,21 @@ fn selected_rows(
     };
     let mut selected = Vec::new();
     for (number, record) in rows {
-        selected.extend(filter.select(record, proposed)?.map(|record| (number, record)));
+        selected.extend(filter.filter_audit_row(record, proposed)?.map(|record| (number, record)));
     }
     Ok(selected)
 }
 
-struct Delivery {
+struct WebhookDeliveryState {
     number: u32,
-    hook: Hook,
-    sender: Sender,
+    hook: Webhook,
+    sender: WebhookSender,
     progress: DeliveryPosition,
-    /// The position that is stored in the log.
+    /// The delivery position as last stored in the Raft log.
     stored: DeliveryPosition,
     stored_at: Instant,
-    gathered: PendingBatch,
-    /// Number of the first row that was not read.
+    batch: PendingBatch,
+    /// ID of the first audit log row that has not been read yet.
     read: u64,
     /// Maximum number of changes, and of alerts, in a message. Halved when the receiver reports that a message is too
     /// large.
@@ -119,49 +121,53 @@ struct Delivery {
     sent_at: Option<Instant>,
 }
 
-/// The batch for the next message.
+/// The changes and alerts collected for the next webhook message.
 struct PendingBatch {
-    /// Rows of the audit log with their numbers.
+    /// Rows of the audit log with their IDs.
     changes: Vec<(u64, Record)>,
-    /// Added to the numbers of rows in messages.
+    /// Offset that is added to audit log row IDs in messages, to keep them unique after a restore.
     offset: u64,
-    troubles: HookAlerts,
-    /// The latest alert check result that has been processed for this hook.
-    noted: Option<Arc<AlertCheckResult>>,
-    /// When the first of the changes was read.
+    alerts: HookAlerts,
+    /// The latest alert check result that has been processed for this webhook.
+    last_alert_check: Option<Arc<AlertCheckResult>>,
+    /// When the oldest change in this batch was read.
     since: Instant,
 }
 
-impl Delivery {
-    /// The current delivery: the previous one, unless the hook was changed or resumed. `None` if the hook is disabled,
-    /// or another node is the leader.
-    fn current(webhooks: &Webhooks, number: u32, before: Option<Delivery>) -> Result<Option<Delivery>> {
+impl WebhookDeliveryState {
+    /// Returns the delivery state to use: `before`, or a new state if the webhook was changed or resumed.
+    /// `None` if the webhook is disabled or this node is not the leader.
+    fn reuse_or_create(
+        webhooks: &Webhooks,
+        number: u32,
+        before: Option<WebhookDeliveryState>,
+    ) -> Result<Option<WebhookDeliveryState>> {
         if !webhooks.log.consensus().status().leads() {
             return Ok(None);
         }
         let Some(hook) = webhooks.hook(number)?.filter(|hook| hook.is_on) else {
             return Ok(None);
         };
-        let progress = webhooks.progress(number)?;
+        let progress = webhooks.delivery_position(number)?;
         let before =
             before.filter(|before| before.hook == hook && before.progress.resumed == progress.resumed);
-        Ok(before.or_else(|| Some(Delivery::new(webhooks, number, hook, progress))))
+        Ok(before.or_else(|| Some(WebhookDeliveryState::new(webhooks, number, hook, progress))))
     }
 
-    fn new(webhooks: &Webhooks, number: u32, hook: Hook, progress: DeliveryPosition) -> Delivery {
+    fn new(webhooks: &Webhooks, number: u32, hook: Webhook, progress: DeliveryPosition) -> WebhookDeliveryState {
         let now = clock::now();
-        Delivery {
+        WebhookDeliveryState {
             number,
-            sender: Sender::new(&hook, &webhooks.egress),
+            sender: WebhookSender::new(&hook, &webhooks.egress),
             hook,
             read: progress.next,
             stored: progress.clone(),
             stored_at: now,
-            gathered: PendingBatch {
+            batch: PendingBatch {
                 changes: Vec::new(),
                 offset: 0,
-                troubles: HookAlerts::new(progress.troubles.clone()),
-                noted: None,
+                alerts: HookAlerts::new(progress.troubles.clone()),
+                last_alert_check: None,
                 since: now,
             },
             progress,
@@ -172,7 +178,7 @@ impl Delivery {
         }
     }
 
-    async fn step(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
+    async fn poll_and_send(&mut self, webhooks: &Webhooks, registry: &Discovery) -> Result<()> {
         if self.progress.is_stopped {
             return self.store_position_if_due(webhooks).await;
         }
@@ -182,15 +188,15 @@ impl Delivery {
             return self.store_position_if_due(webhooks).await;
         }
         let is_quiet = self.read_changes(webhooks).await?;
-        let is_late =
-            now >= self.gathered.since + BATCH_DELAY_MAX || self.gathered.changes.len() >= CHANGES_MAX;
-        let has_troubles = !self.gathered.troubles.waiting.is_empty();
-        if self.gathered.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
+        let is_late = now >= self.batch.since + BATCH_DELAY_MAX || self.batch.changes.len() >= CHANGES_MAX;
+        let has_troubles = !self.batch.alerts.waiting.is_empty();
+        if self.batch.changes.is_empty() && self.progress.missed == 0 && !has_troubles {
             self.progress.next = self.read;
-        } else if (is_quiet || is_late || has_troubles) && webhooks.pace.try_acquire(&self.hook, now) {
+        } else if (is_quiet || is_late || has_troubles) && webhooks.rate_limiter.try_acquire(&self.hook, now)
+        {
             self.send(webhooks).await;
             if self.update_stored_alerts() || self.progress.is_stopped {
-                // Store immediately, so that a new leader rarely repeats a message.
+                // Store the delivery position immediately, so that a new leader rarely repeats a message.
                 return self.store_position(webhooks).await;
             }
         }
@@ -199,22 +205,30 @@ impl Delivery {
 
     /// Queues the alerts that were raised or resolved since the leader's last check.
     fn queue_alerts(&mut self, webhooks: &Webhooks, registry: &Discovery) {
-        let PendingBatch { troubles, noted, .. } = &mut self.gathered;
-        let is_new =
-            |found: &Arc<AlertCheckResult>| noted.as_ref().is_none_or(|noted| !Arc::ptr_eq(noted, found));
-        let Some(found) = webhooks.findings.load_full().filter(is_new) else {
+        let PendingBatch {
+            alerts,
+            last_alert_check,
+            ..
+        } = &mut self.batch;
+        let is_new = |found: &Arc<AlertCheckResult>| {
+            last_alert_check
+                .as_ref()
+                .is_none_or(|last_alert_check| !Arc::ptr_eq(last_alert_check, found))
+        };
+        let Some(found) = webhooks.alerts.load_full().filter(is_new) else {
             return;
         };
         let has_instances =
             |service: &ServiceKey| registry.with_registry(|registry, _| registry.has_instances(service));
-        self.progress.missed += troubles.update(&self.hook.filter, &found, has_instances);
-        *noted = Some(found);
+        self.progress.missed += alerts.update(&self.hook.filter, &found, has_instances);
+        *last_alert_check = Some(found);
         self.update_stored_alerts();
     }
 
-    /// Copies the alerts that the receiver knows into the position. Returns true if they changed.
+    /// Records the alerts that the receiver has accepted in the delivery position. Returns true if they
+    /// changed.
     fn update_stored_alerts(&mut self) -> bool {
-        let known = self.gathered.troubles.alerts_to_persist();
+        let known = self.batch.alerts.alerts_to_persist();
         let Some(known) = known.filter(|known| *known != self.progress.troubles) else {
             return false;
         };
@@ -222,45 +236,45 @@ impl Delivery {
         true
     }
 
-    /// Reads the next rows. Returns true if none of them is for this hook.
+    /// Reads the next audit log rows. Returns true if none of them is for this webhook.
     async fn read_changes(&mut self, webhooks: &Webhooks) -> Result<bool> {
-        let before = self.gathered.changes.len();
-        while self.gathered.changes.len() < CHANGES_MAX {
+        let before = self.batch.changes.len();
+        while self.batch.changes.len() < CHANGES_MAX {
             let (state, from, filter) = (Arc::clone(&webhooks.state), self.read, self.hook.filter.clone());
             let read = move || -> std::result::Result<(AuditRows, u64, u64), ReadError> {
-                let mut rows = state.audit_rows_from_number(from, READ_BATCH_SIZE)?;
+                let mut rows = state.audit_rows_from_id(from, READ_BATCH_SIZE)?;
                 let count = rows.rows.len() as u64;
-                rows.rows = selected_rows(&state, &filter, rows.rows)?;
+                rows.rows = matching_audit_rows(&state, &filter, rows.rows)?;
                 Ok((rows, count, state.restore_time_ms()?))
             };
             let rows = tokio::task::spawn_blocking(read).await;
             let rows = rows.map_err(|error| Error::Internal(error.to_string()))?;
             let (rows, count, restored_ms) = rows.map_err(table_read_error)?;
-            self.gathered.offset = restored_ms * RESTORE_OFFSET_PER_MS;
+            self.batch.offset = restored_ms * RESTORE_OFFSET_PER_MS;
             // These audit log rows were removed by retention before they were read.
             self.progress.missed += rows.oldest.saturating_sub(self.read);
             self.read = self.read.max(rows.oldest);
             if count == 0 {
                 break;
             }
-            if self.gathered.changes.is_empty() {
-                self.gathered.since = clock::now();
+            if self.batch.changes.is_empty() {
+                self.batch.since = clock::now();
             }
             self.read += count;
-            self.gathered.changes.extend(rows.rows);
+            self.batch.changes.extend(rows.rows);
         }
-        Ok(self.gathered.changes.len() == before)
+        Ok(self.batch.changes.len() == before)
     }
 
     async fn send(&mut self, webhooks: &Webhooks) {
         let now_ms = clock::wall_ms();
-        let count = self.gathered.changes.len().min(self.changes_max);
-        let notices = self.gathered.troubles.waiting.len().min(self.changes_max);
+        let count = self.batch.changes.len().min(self.changes_max);
+        let notices = self.batch.alerts.waiting.len().min(self.changes_max);
         let message = message::changes_message(
             &webhooks.node,
-            &self.gathered.changes[..count],
-            self.gathered.offset,
-            &self.gathered.troubles.waiting[..notices],
+            &self.batch.changes[..count],
+            self.batch.offset,
+            &self.batch.alerts.waiting[..notices],
             self.progress.missed,
             now_ms,
         );
@@ -277,10 +291,10 @@ impl Delivery {
         };
         webhooks.attempts.record(self.number, &self.hook.id, attempt);
         if answered.is_accepted {
-            self.gathered.changes.drain(..count);
+            self.batch.changes.drain(..count);
             self.progress = DeliveryPosition {
                 next: self
-                    .gathered
+                    .batch
                     .changes
                     .first()
                     .map_or(self.read, |(number, _)| *number),
@@ -288,7 +302,7 @@ impl Delivery {
                 troubles: std::mem::take(&mut self.progress.troubles),
                 ..DeliveryPosition::default()
             };
-            self.gathered.troubles.waiting.drain(..notices);
+            self.batch.alerts.waiting.drain(..notices);
             self.attempts = 0;
             return;
         }
@@ -304,7 +318,7 @@ impl Delivery {
         let now = clock::now();
         if let Some(asked) = answered.retry_after {
             let pause = asked.clamp(RETRY_DELAYS[0], RETRY_AFTER_MAX);
-            webhooks.pace.pause(&self.hook, now, pause);
+            webhooks.rate_limiter.pause(&self.hook, now, pause);
             self.due = now + pause;
         } else {
             let pause = RETRY_DELAYS.get(self.attempts).or(RETRY_DELAYS.last());
@@ -319,7 +333,7 @@ impl Delivery {
         self.progress.error = answered.error;
     }
 
-    /// Writes the position to the log if that is due.
+    /// Writes the delivery position to the Raft log if that is due.
     async fn store_position_if_due(&mut self, webhooks: &Webhooks) -> Result<()> {
         let now = clock::now();
         if self.progress == self.stored || now < self.stored_at + STORE_INTERVAL {
@@ -336,8 +350,8 @@ impl Delivery {
         self.store_position(webhooks).await
     }
 
-    /// Writes the delivery position to the Raft log. Writes nothing if the hook was resumed in the meantime; the next
-    /// delivery starts from the resumed position.
+    /// Writes the delivery position to the Raft log. Writes nothing if the webhook was resumed in the
+    /// meantime; the next delivery starts from the resumed position.
     async fn store_position(&mut self, webhooks: &Webhooks) -> Result<()> {
         self.stored_at = clock::now();
         let seen = webhooks.documents.current::<DeliveryPosition>(&self.number);

@@ -1,4 +1,4 @@
-//! Selects the changes that a hook is notified of.
+//! Selects the changes that a webhook is notified of.
 
 use serde::{Deserialize, Serialize};
 
@@ -9,7 +9,7 @@ use domain::kinds::{Action, AuditSubject, StoredKind, WebhookTopic};
 use domain::proposal::ProposedChange;
 use domain::state::{ReadError, Record};
 
-/// A kind of event.
+/// A kind of event that a webhook can subscribe to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -32,11 +32,12 @@ pub enum WebhookEventKind {
     Login,
     /// Backups fail, and succeed again.
     Backup,
-    /// A proxy fails, and the instances behind it are kept. Sent to hooks that subscribe to `Service`.
+    /// A proxy fails, and the instances behind it are kept registered. Sent to webhooks that subscribe to
+    /// `Service`.
     Proxy,
 }
 
-/// The events that a hook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
+/// The events that a webhook subscribes to. Empty strings and lists match everything, and `*` is a wildcard.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -56,9 +57,9 @@ pub struct WebhookFilter {
 }
 
 impl WebhookFilter {
-    /// An audit row as it is sent to the hook; `None` if the filter excludes it. `proposed` returns the configs of a
-    /// proposal.
-    pub(super) fn select(
+    /// An audit row as it is sent to the webhook; `None` if the filter excludes it. `proposed` returns the
+    /// configs of a proposal.
+    pub(super) fn filter_audit_row(
         &self,
         mut record: Record,
         proposed: impl FnOnce(u64) -> Result<Vec<ProposedChange>, ReadError>,
@@ -69,7 +70,7 @@ impl WebhookFilter {
             return Ok(is_told.then_some(record));
         };
         let subject = AuditSubject::from_audit_row(action, &record.target);
-        let kind = match subject.kind.topic() {
+        let kind = match subject.kind.webhook_topic() {
             Some(WebhookTopic::Config) => WebhookEventKind::Config,
             Some(WebhookTopic::Proposal) => WebhookEventKind::Proposal,
             Some(WebhookTopic::Administration) | None => WebhookEventKind::Administration,
@@ -80,9 +81,10 @@ impl WebhookFilter {
         if self.matches_subject(subject) {
             return Ok(Some(record));
         }
-        // The row of a proposal names only its first config. The hook gets the first one that matches its filter.
+        // The audit log row of a proposal names only its first config. The webhook gets the first one that
+        // matches its filter.
         let Some((id, rest)) =
-            Record::parse_proposal_number(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
+            Record::parse_proposal_id(&record.target).filter(|_| kind == WebhookEventKind::Proposal)
         else {
             return Ok(None);
         };
@@ -106,15 +108,16 @@ impl WebhookFilter {
         AuditSubject::from_resource_string(kind, text).is_some_and(|subject| self.matches_subject(subject))
     }
 
-    /// Whether the patterns match the namespace, group and name of a subject, as far as it has them.
+    /// Whether the patterns match the namespace, group and name of the changed resource; missing parts are
+    /// ignored.
     fn matches_subject(&self, subject: AuditSubject<'_>) -> bool {
         let matches = |pattern: &str, text: &str| Pattern::blur(pattern).matches(text);
         let has_namespace = subject.namespace.is_none_or(|namespace| {
-            // The namespace of a permission is itself a pattern.
+            // Match in both directions, because the namespace in a permission can itself contain wildcards.
             matches(&self.namespace_id, namespace) || matches(namespace, &self.namespace_id)
         });
         let has_item = subject.item.is_none_or(|(group, name)| {
-            // These configs describe tools with their credentials, so they are never sent to a hook.
+            // MCP tool configs can contain credentials, so they are never sent to a webhook.
             group != mcp::MCP_TOOLS_GROUP && matches(&self.group_name, group) && matches(&self.data_id, name)
         });
         has_namespace && has_item
@@ -125,7 +128,8 @@ impl WebhookFilter {
 mod tests {
     use super::*;
 
-    /// The target that a hook for the namespace `dev` gets. Every proposal has a config in `prod` and one in `dev`.
+    /// The audit target that is delivered to a webhook filtered to the namespace `dev`, if any. Every
+    /// proposal has a config in `prod` and one in `dev`.
     fn delivered_target(action: Action, target: &str) -> Option<String> {
         let filter = WebhookFilter {
             namespace_id: "dev".to_owned(),
@@ -150,7 +154,7 @@ mod tests {
             })
         };
         filter
-            .select(record, proposed)
+            .filter_audit_row(record, proposed)
             .expect("reads")
             .map(|record| record.target)
     }

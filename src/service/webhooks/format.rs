@@ -1,4 +1,4 @@
-//! Message formats: the plain one, and those of chat services.
+//! Webhook message formats: plain JSON and the formats of chat services.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
@@ -12,10 +12,10 @@ use super::localization::Language;
 use super::message::{Message, TEXT_BYTES_MAX};
 use engine::error::{Error, Result};
 
-/// Prefix of secrets in the plain format.
+/// Prefix of signing secrets for plain JSON webhooks.
 pub(super) const SECRET_PREFIX: &str = "whsec_";
 
-/// Format of the messages of a hook.
+/// Format of the messages of a webhook.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -37,7 +37,7 @@ pub enum Format {
     Slack,
 }
 
-/// A request to a receiver.
+/// The parts of an HTTP request to a webhook receiver.
 pub(super) struct Payload {
     /// Appended to the query string of the URL.
     pub(super) query: String,
@@ -91,7 +91,7 @@ impl Format {
                 let text = neutralize_mentions(&text);
                 let mut body = json!({"msg_type": "text", "content": {"text": text}});
                 if !secret.is_empty() {
-                    // Here the string to sign is used as the key, and the signed message is empty.
+                    // Feishu uses the string to sign as the HMAC key, and the signed message is empty.
                     let signature = hmac(format!("{seconds}\n{secret}").as_bytes(), b"");
                     body["timestamp"] = seconds.to_string().into();
                     body["sign"] = signature.into();
@@ -109,18 +109,18 @@ impl Format {
         if matches!(self, Format::Plain | Format::Slack) {
             return Ok(());
         }
-        let answer: Value = serde_json::from_slice(body).unwrap_or_default();
+        let response: Value = serde_json::from_slice(body).unwrap_or_default();
         let code = ["errcode", "code", "StatusCode"]
             .iter()
-            .find_map(|name| answer[*name].as_i64());
+            .find_map(|name| response[*name].as_i64());
         match code {
             Some(0) => Ok(()),
             Some(code) => {
-                let text = ["errmsg", "msg"].iter().find_map(|name| answer[*name].as_str());
+                let text = ["errmsg", "msg"].iter().find_map(|name| response[*name].as_str());
                 let text: String = text.unwrap_or_default().chars().take(200).collect();
-                Err(format!("the receiver returned code {code}: {text}"))
+                Err(format!("the webhook receiver returned code {code}: {text}"))
             }
-            None => Err("the response of the receiver contains no code".to_owned()),
+            None => Err("the webhook response contains no result code".to_owned()),
         }
     }
 }
@@ -142,7 +142,7 @@ fn neutralize_mentions(text: &str) -> String {
     text
 }
 
-/// The key in a secret of the plain format.
+/// Decodes the signing key from a `whsec_` secret.
 pub(super) fn decode_signing_key(secret: &str) -> Option<Vec<u8>> {
     let key = BASE64_STANDARD.decode(secret.strip_prefix(SECRET_PREFIX)?).ok()?;
     (24..=64).contains(&key.len()).then_some(key)
@@ -164,12 +164,12 @@ mod tests {
 
     #[test]
     fn chat_result_code_decides_acceptance() {
-        for (form, answer, why) in [
+        for (form, response, reason) in [
             (Format::DingTalk, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
                 Format::DingTalk,
                 r#"{"errcode":310000,"errmsg":"sign not match"}"#,
-                Some("the receiver returned code 310000: sign not match"),
+                Some("the webhook receiver returned code 310000: sign not match"),
             ),
             (Format::WeCom, r#"{"errcode":0,"errmsg":"ok"}"#, None),
             (
@@ -180,18 +180,18 @@ mod tests {
             (
                 Format::Feishu,
                 r#"{"code":19021,"msg":"sign match fail"}"#,
-                Some("the receiver returned code 19021: sign match fail"),
+                Some("the webhook receiver returned code 19021: sign match fail"),
             ),
             (
                 Format::WeCom,
                 "<html>",
-                Some("the response of the receiver contains no code"),
+                Some("the webhook response contains no result code"),
             ),
             (Format::Slack, "ok", None),
             (Format::Plain, "", None),
         ] {
-            let refused = form.check_response_body(answer.as_bytes()).err();
-            assert_eq!(refused.as_deref(), why, "{answer}");
+            let rejected = form.check_response_body(response.as_bytes()).err();
+            assert_eq!(rejected.as_deref(), reason, "{response}");
         }
     }
 

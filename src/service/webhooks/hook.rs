@@ -1,4 +1,4 @@
-//! The stored form of a hook and its delivery position.
+//! The stored form of a webhook and its delivery position.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -22,8 +22,8 @@ const SECRET_BYTES_MAX: usize = 2_048;
 /// A stored webhook.
 #[derive(Clone, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Hook {
-    /// Random ID that distinguishes the hook from an earlier one with the same number.
+pub struct Webhook {
+    /// Random ID that distinguishes the webhook from an earlier one with the same numeric ID.
     pub id: String,
     /// Name of the webhook.
     pub name: String,
@@ -36,13 +36,13 @@ pub struct Hook {
     /// Language of chat messages. Only stored if it is not English, which requires feature level 4.
     #[serde(skip_serializing_if = "Language::is_default")]
     pub language: Language,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     pub filter: WebhookFilter,
-    /// Whether the hook is enabled.
+    /// Whether the webhook is enabled.
     pub is_on: bool,
 }
 
-impl Document for Hook {
+impl Document for Webhook {
     type Key = u32;
 
     fn name(number: &u32) -> String {
@@ -50,26 +50,26 @@ impl Document for Hook {
     }
 }
 
-/// A new or changed hook. Fields that are `None` are left unchanged.
+/// A new or changed webhook. Fields that are `None` are left unchanged.
 #[derive(Clone, Debug, Default)]
-pub struct HookChange {
+pub struct WebhookUpdate {
     /// Name of the webhook.
     pub name: Option<String>,
     /// URL of the receiver.
     pub url: Option<String>,
-    /// Secret for signatures. One is generated for a new hook in the plain format if none is given.
+    /// Secret for signatures. One is generated for a new webhook in the plain format if none is given.
     pub secret: Option<String>,
     /// Format of the messages.
-    pub form: Option<Format>,
+    pub format: Option<Format>,
     /// Language of chat messages.
     pub language: Option<Language>,
-    /// The events that the hook subscribes to.
+    /// The events that the webhook subscribes to.
     pub filter: Option<WebhookFilter>,
-    /// Whether the hook is enabled.
-    pub is_on: Option<bool>,
+    /// Whether the webhook is enabled.
+    pub is_enabled: Option<bool>,
 }
 
-impl std::fmt::Debug for Hook {
+impl std::fmt::Debug for Webhook {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let host = self.host();
         f.debug_struct("Hook")
@@ -78,7 +78,7 @@ impl std::fmt::Debug for Hook {
     }
 }
 
-impl Hook {
+impl Webhook {
     pub(super) fn host(&self) -> String {
         let uri: Option<Uri> = self.url.parse().ok();
         let host = uri.as_ref().and_then(Uri::host).unwrap_or_default();
@@ -113,16 +113,16 @@ impl Hook {
         }
     }
 
-    /// Applies the fields that are set.
-    pub(super) fn apply_change(&mut self, change: HookChange) -> Result<()> {
-        let HookChange {
+    /// Updates the webhook with the fields that are set in the change.
+    pub(super) fn apply_change(&mut self, change: WebhookUpdate) -> Result<()> {
+        let WebhookUpdate {
             name,
             url,
             secret,
-            form,
+            format: form,
             language,
             filter,
-            is_on,
+            is_enabled,
         } = change;
         let set = |place: &mut String, name: &str, text: Option<String>, max: usize| match text {
             Some(text) if text.len() > max => Err(Error::Invalid(format!(
@@ -139,7 +139,7 @@ impl Hook {
         set(&mut self.secret, "secret", secret, SECRET_BYTES_MAX)?;
         self.form = form.unwrap_or(self.form);
         self.language = language.unwrap_or(self.language);
-        self.is_on = is_on.unwrap_or(self.is_on);
+        self.is_on = is_enabled.unwrap_or(self.is_on);
         if let Some(filter) = filter {
             self.filter = filter;
         }
@@ -154,7 +154,7 @@ impl Hook {
             .any(|pattern| pattern.len() > FIELD_BYTES_MAX)
         {
             return Err(Error::Invalid(format!(
-                "filter exceeds the maximum length of {FIELD_BYTES_MAX}"
+                "webhook filter exceeds the maximum length of {FIELD_BYTES_MAX} bytes"
             )));
         }
         let uri: Option<Uri> = self.url.parse().ok();
@@ -172,11 +172,11 @@ impl Hook {
     }
 }
 
-/// The delivery position of a hook.
+/// The delivery position of a webhook.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase", default)]
 pub(super) struct DeliveryPosition {
-    /// Number of the first audit row that was not sent.
+    /// ID of the first audit row that was not sent.
     pub(super) next: u64,
     /// Number of audit rows that were skipped by an operator or removed by retention. The next message reports it.
     pub(super) missed: u64,
@@ -186,9 +186,9 @@ pub(super) struct DeliveryPosition {
     pub(super) error: String,
     /// Whether the server has stopped retrying.
     pub(super) is_stopped: bool,
-    /// Number of times that the hook was resumed. A change restarts the delivery.
+    /// Number of times that the webhook was resumed. Incrementing the count restarts the delivery.
     pub(super) resumed: u64,
-    /// The active alerts that the hook has been notified of.
+    /// The active alerts that the webhook has been notified of.
     #[serde(skip_serializing_if = "BTreeSet::is_empty")]
     pub(super) troubles: BTreeSet<Alert>,
 }
@@ -202,9 +202,9 @@ impl Document for DeliveryPosition {
 }
 
 impl DeliveryPosition {
-    /// A position at this row that replaces the one that was read, and restarts the delivery.
+    /// Returns a position that replaces the stored one and restarts delivery from the given audit row.
     pub(super) fn restart_from_row(next: u64, seen: &DocumentSnapshot) -> DeliveryPosition {
-        // No delivery runs with a position that cannot be read, so its count does not matter.
+        // If the stored position cannot be parsed, no delivery is running, so its resume count is irrelevant.
         let before = seen.value::<DeliveryPosition>().ok().flatten();
         DeliveryPosition {
             next,
@@ -222,20 +222,20 @@ mod tests {
     #[test]
     fn blocked_address_is_rejected_when_hook_is_saved() {
         let is_refused = |url: &str, guard: &AddressGuard| {
-            let hook = Hook {
+            let hook = Webhook {
                 url: url.to_owned(),
-                ..Hook::default()
+                ..Webhook::default()
             };
             hook.check_address(guard).is_err()
         };
         let guard = AddressGuard::default();
-        for refused in [
+        for rejected in [
             "http://127.0.0.1/x",
             "https://127.0.0.1:8443",
             "http://[::1]:80/",
             "http://me:a/b@chat.example/x",
         ] {
-            assert!(is_refused(refused, &guard), "{refused}");
+            assert!(is_refused(rejected, &guard), "{rejected}");
         }
         // Host names can resolve differently by the time a message is sent.
         for fine in [

@@ -12,14 +12,15 @@ use super::filter::WebhookEventKind;
 use crate::service::access::Access;
 use crate::service::backup::Backups;
 use crate::service::base::node::ThisNode;
-use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::peer_queries::{PeerQuerier, PeerQuery};
 use domain::model::ServiceKey;
 use domain::state::Feature;
 use engine::clock;
 use engine::discovery::Discovery;
 
-/// Interval of the leader's checks. A node must be unreachable twice in a row, so that a restart is not reported.
+/// Interval of the leader's checks for alerts. A node must be unreachable twice in a row, so that a restart
+/// is not reported.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// Time for which a locked-out address counts as an active alert, in milliseconds.
 const LOCKOUT_ALERT_MS: i64 = 300_000;
@@ -39,7 +40,7 @@ pub struct AlertMonitor {
     /// Reports the members that this node is connected to.
     pub discovery: Arc<Discovery>,
     /// Queries the alerts that only other nodes know.
-    pub others: PeerQuerier,
+    pub peers: PeerQuerier,
 }
 
 impl AlertMonitor {
@@ -50,18 +51,18 @@ impl AlertMonitor {
             let webhooks = &self.webhooks;
             if !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.findings.store(None);
+                webhooks.alerts.store(None);
                 webhooks.wait_until(Webhooks::has_hooks).await;
             }
             sleep(CHECK_INTERVAL).await;
             if !webhooks.log.consensus().status().leads() || !webhooks.has_hooks() {
                 silent.clear();
-                webhooks.findings.store(None);
+                webhooks.alerts.store(None);
                 continue;
             }
             let mut found = local_alerts(&self.access, &self.backups, &self.proxied, &webhooks.node);
             for others in self
-                .others
+                .peers
                 .query_connected::<BTreeSet<Alert>>(&PeerQuery::Troubles {})
                 .await
             {
@@ -77,9 +78,9 @@ impl AlertMonitor {
             let now_silent = self.unreachable_nodes();
             found.extend(now_silent.intersection(&silent).cloned());
             silent = now_silent;
-            webhooks.findings.store(Some(Arc::new(AlertCheckResult {
-                present: found,
-                silent: silent.clone(),
+            webhooks.alerts.store(Some(Arc::new(AlertCheckResult {
+                active: found,
+                unreachable: silent.clone(),
             })));
         }
     }
@@ -117,8 +118,8 @@ pub(in crate::service) fn local_alerts(
     node: &ThisNode,
 ) -> BTreeSet<Alert> {
     let since_ms = clock::wall_ms() - LOCKOUT_ALERT_MS;
-    let refused = access.locked_out_since(since_ms).into_iter();
-    let mut found: BTreeSet<_> = refused
+    let rejected = access.locked_out_since(since_ms).into_iter();
+    let mut found: BTreeSet<_> = rejected
         .map(|address| Alert {
             kind: WebhookEventKind::Login,
             target: address,

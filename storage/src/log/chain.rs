@@ -7,43 +7,43 @@ use crate::codec;
 use crate::error::StorageError;
 use crate::membership::Memberships;
 
-/// Number of log bytes between two recorded size samples.
+/// Number of log bytes between two samples of the cumulative log size.
 const SIZE_STEP_BYTES: u64 = 512 << 10;
 
 /// Result of reading the log and verifying its checksum chain.
-pub(crate) struct Chain {
+pub(crate) struct LogScan {
     /// Last entry whose checksum chain leads back to the compaction point.
     pub(crate) last: LogBase,
     /// First index of each run of entries of one term.
     pub(crate) terms: Vec<(Index, Term)>,
-    /// Memberships in these entries.
+    /// Memberships found in the verified entries.
     pub(crate) memberships: Memberships,
     /// The entries above the requested index.
     pub(crate) above: Vec<Entry>,
     /// Cumulative size of the log at sampled entries, and at the last one.
     sizes: Vec<(Index, u64)>,
     bytes: u64,
-    /// Reason why the chain ended before the last key.
-    pub(crate) broken: Option<String>,
-    /// The read error that ended the chain.
+    /// Why verification stopped before the end of the log.
+    pub(crate) break_reason: Option<String>,
+    /// The read error that stopped verification.
     pub(crate) failure: Option<StorageError>,
 }
 
-impl Chain {
-    pub(crate) fn new(base: LogBase) -> Chain {
-        Chain {
+impl LogScan {
+    pub(crate) fn new(base: LogBase) -> LogScan {
+        LogScan {
             last: base,
             terms: Vec::new(),
             memberships: Memberships::new(),
             above: Vec::new(),
             sizes: Vec::new(),
             bytes: 0,
-            broken: None,
+            break_reason: None,
             failure: None,
         }
     }
 
-    /// The sizes for [`raft::RecoveredState::sizes`].
+    /// Samples of the cumulative log size, for [`raft::RecoveredState::sizes`].
     pub(crate) fn sizes(&self) -> Vec<(Index, u64)> {
         let earlier = self
             .sizes
@@ -62,7 +62,7 @@ impl Chain {
         }
         let (entry, length) = codec::decode(value).map_err(|error| format!("entry {key}: {error}"))?;
         if entry.id.index != expected || length != value.len() {
-            return Err(format!("entry {key} contains the data of another entry"));
+            return Err(format!("the log record stored at index {key} contains a different entry"));
         }
         if entry.previous != self.last.checksum || entry.id.term < self.last.id.term {
             return Err(format!(

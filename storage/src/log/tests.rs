@@ -39,12 +39,13 @@ fn memtables_are_bounded_while_flushes_stall() {
     assert!(sealed_max <= SEALED_MEMTABLES_MAX + 1, "{sealed_max} memtables");
 }
 
-/// `hard` gets a record with every batch, so no journal can be deleted before its memtable is flushed as well.
+/// The hard state keyspace gets a record with every batch, so no fjall journal file can be deleted before its memtable
+/// is flushed as well.
 #[test]
 fn idle_flush_frees_memtables_and_sealed_journals() {
     let dir = tempfile::tempdir().unwrap();
     let wal = open(dir.path());
-    // The first flush after 64 MB completes a journal.
+    // The first flush after 64 MB seals a fjall journal file.
     write_and_measure_memtables(&wal, 80);
     while wal.read(|open| open.db.journal_count() > 1 || open.log.memtable_bytes() > 0) {
         wal.check_not_poisoned().unwrap();
@@ -62,10 +63,10 @@ fn log_without_worker_writes_no_table() {
     wal.reopen(false, &Faults::default()).unwrap();
     write_and_measure_memtables(&wal, 20);
     wal.flush_when_idle().unwrap();
-    assert!(!crate::data_dir::has_tables(&wal.folder).unwrap());
+    assert!(!crate::data_dir::has_tables(&wal.dir).unwrap());
     wal.reopen(true, &Faults::default()).unwrap();
     assert_eq!(
-        wal.read_chain(LogBase::default(), Index(20)).last.id.index,
+        wal.scan_and_verify_entries(LogBase::default(), Index(20)).last.id.index,
         Index(20)
     );
 }
@@ -75,7 +76,7 @@ fn write_and_measure_memtables(wal: &Wal, batches: u64) -> (u64, usize) {
     let (mut seen, mut previous) = ((0, 0), Checksum(0));
     for index in 1..=batches {
         let id = log_base(index, 1, 0).id;
-        let entry = Entry::seal(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
+        let entry = Entry::with_checksum(id, EntryKind::Command, vec![7; 1 << 20].into(), previous);
         previous = entry.checksum;
         let change = WalChange {
             entries: vec![entry],
@@ -97,14 +98,14 @@ struct Model {
 }
 
 impl Model {
-    fn append(&mut self, dice: &mut StdRng) {
+    fn append(&mut self, rng: &mut StdRng) {
         let index = self.entries.last_key_value().map_or(1, |(last, _)| last + 1);
         let id = EntryId {
             term: Term(1),
             index: Index(index),
         };
-        let payload = vec![dice.random(); dice.random_range(1_000..3 << 20)];
-        let entry = Entry::seal(id, EntryKind::Command, payload.into(), self.last);
+        let payload = vec![rng.random(); rng.random_range(1_000..3 << 20)];
+        let entry = Entry::with_checksum(id, EntryKind::Command, payload.into(), self.last);
         self.last = entry.checksum;
         self.entries.insert(index, entry.clone());
         let entries = vec![entry];
@@ -117,12 +118,12 @@ impl Model {
     }
 
     /// Deletes the newest entries, as a follower does when they conflict with the leader's.
-    fn truncate(&mut self, dice: &mut StdRng) {
+    fn truncate(&mut self, rng: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
             *self.entries.keys().last().unwrap(),
         );
-        let from = last.saturating_sub(dice.random_range(0..20)).max(first + 1);
+        let from = last.saturating_sub(rng.random_range(0..20)).max(first + 1);
         let removed: Vec<u64> = self.entries.split_off(&from).into_keys().collect();
         self.last = self.entries[&(from - 1)].checksum;
         self.wal
@@ -133,12 +134,12 @@ impl Model {
             .unwrap();
     }
 
-    fn compact(&mut self, dice: &mut StdRng) {
+    fn compact(&mut self, rng: &mut StdRng) {
         let (first, last) = (
             *self.entries.keys().next().unwrap(),
             *self.entries.keys().last().unwrap(),
         );
-        let from = dice.random_range(first..=last);
+        let from = rng.random_range(first..=last);
         self.entries = self.entries.split_off(&from);
         self.wal.drop_compacted_tables(Index(from)).unwrap();
     }
@@ -156,16 +157,16 @@ impl Model {
 
 fn open(dir: &Path) -> Wal {
     let root = dir.to_owned();
-    let lock = DataDirLock::take(&Paths { root }).unwrap();
+    let lock = DataDirLock::acquire(&Paths { root }).unwrap();
     Wal::open(&dir.join("wal"), &Arc::new(lock), true).unwrap()
 }
 
 /// Entries are appended, truncated at the end, and compacted at the front. Each time the log is reopened, including
-/// data that is only in its journals, it contains exactly the expected entries.
+/// data that is only in its fjall journal files, it contains exactly the expected entries.
 #[test]
 fn reopened_log_keeps_all_uncompacted_entries() {
     for seed in 0..4 {
-        let (dir, mut dice) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
+        let (dir, mut rng) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(seed));
         let (wal, entries) = (open(dir.path()), BTreeMap::new());
         let mut model = Model {
             wal,
@@ -173,17 +174,17 @@ fn reopened_log_keeps_all_uncompacted_entries() {
             last: Checksum(0),
         };
         for _ in 0..60 {
-            model.append(&mut dice);
-            match dice.random_range(0..20) {
-                0 => model.truncate(&mut dice),
-                1..=5 => model.compact(&mut dice),
+            model.append(&mut rng);
+            match rng.random_range(0..20) {
+                0 => model.truncate(&mut rng),
+                1..=5 => model.compact(&mut rng),
                 6 => model.wal.flush_when_idle().unwrap(),
                 7 => {
                     drop(model.wal);
                     model.wal = open(dir.path());
                     model.check(seed);
                 }
-                8 => model.wal.reopen(dice.random(), &Faults::default()).unwrap(),
+                8 => model.wal.reopen(rng.random(), &Faults::default()).unwrap(),
                 _ => {}
             }
         }

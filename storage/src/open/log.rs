@@ -10,10 +10,10 @@ use super::OpenContext;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, ReadError, StorageError};
-use crate::finding::Finding;
+use crate::recovery_finding::RecoveryFinding;
 use crate::hard_state::{CompactionRecord, HardStateRecord};
-use crate::journal::{self, Database, JournalRepairs};
-use crate::log::{Chain, LogReader, Wal, WalChange, entry_position};
+use crate::journal::{self, DatabaseKind, JournalRepairs};
+use crate::log::{LogReader, LogScan, Wal, WalChange, entry_position};
 use crate::membership::{self, Memberships};
 use crate::platform;
 use crate::snapshot::SnapshotFile;
@@ -22,21 +22,21 @@ use crate::table::Tables;
 /// Size of the batches in which a log is copied.
 const COPY_BATCH_BYTES: usize = 4 << 20;
 
-/// The log found in the data directory, and the planned changes.
-pub(super) struct Log {
+/// The log found in the data directory, and the repairs planned for it.
+pub(super) struct RecoveredLog {
     pub(super) wal: Wal,
     pub(super) hard: HardStateRecord,
-    /// The compaction point of the log after the planned changes.
+    /// The compaction point of the log after the planned startup repairs.
     pub(super) base: CompactionRecord,
-    pub(super) chain: Chain,
+    pub(super) chain: LogScan,
     /// Whether all entries are discarded and the log is reset to start after `base`.
     pub(super) restart: bool,
     /// The corruption that requires copying the usable entries into a new database and quarantining the current one.
     pub(super) damage: Option<String>,
 }
 
-impl Log {
-    /// The last entry after the planned changes.
+impl RecoveredLog {
+    /// The last log entry after the planned startup repairs.
     pub(super) fn last(&self) -> LogBase {
         if self.restart {
             self.base.base
@@ -69,8 +69,8 @@ impl Log {
 impl OpenContext {
     /// Opens the log and verifies its checksum chain. A log that cannot be opened is quarantined. The start of the new
     /// one is then determined from the state tables.
-    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<Log, OpenError> {
-        let survey = self.restore_manifests(survey, Database::Wal)?;
+    pub(super) fn open_log(&mut self, survey: DatabaseScan) -> Result<RecoveredLog, OpenError> {
+        let survey = self.restore_manifests(survey, DatabaseKind::Wal)?;
         if !survey.damage.is_empty() {
             return self.replace_log(survey.damage.join("; "));
         }
@@ -78,8 +78,8 @@ impl OpenContext {
         // compaction.
         let damage = Some(survey.verify()?.join("; ")).filter(|damage| !damage.is_empty());
         self.scan_log()?;
-        survey.prepare(&self.folder.paths, &mut self.findings)?;
-        let opened = self.open_wal(&self.folder.paths.wal());
+        survey.prepare_for_open(&self.data_dir.paths, &mut self.findings)?;
+        let opened = self.open_wal(&self.data_dir.paths.wal());
         let found = opened.and_then(|wal| Ok(wal.read_metadata_records()?.map(|records| (wal, records))));
         let (wal, (hard, base)) = match (found, &damage) {
             (Ok(Some(found)), _) => found,
@@ -93,8 +93,8 @@ impl OpenContext {
             (Err(error), _) => return Err(error.into()),
         };
         self.boot = self.boot.max(Boot(hard.boot.0 + 1));
-        let chain = self.read_chain(&wal, base.base, damage.as_deref())?;
-        Ok(Log {
+        let chain = self.scan_and_verify_entries(&wal, base.base, damage.as_deref())?;
+        Ok(RecoveredLog {
             wal,
             hard,
             base,
@@ -106,16 +106,17 @@ impl OpenContext {
 
     /// Reads the log and verifies its checksum chain. A read error is only treated as the end of the log if known
     /// corruption explains it.
-    fn read_chain(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<Chain, StorageError> {
-        let mut chain = wal.read_chain(base, self.mark.synced.id.index);
+    fn scan_and_verify_entries(&self, wal: &Wal, base: LogBase, damage: Option<&str>) -> Result<LogScan, StorageError> {
+        let mut chain = wal.scan_and_verify_entries(base, self.mark.synced.id.index);
         if let Some(error) = chain.failure.take() {
             let damage = damage.filter(|_| !error.is_os_error()).ok_or(error)?;
-            chain.broken = Some(damage.to_owned());
+            chain.break_reason = Some(damage.to_owned());
         }
         Ok(chain)
     }
 
-    /// Opens the database, with a worker if there is space for the tables that the worker will flush from the journals.
+    /// Opens the database, with a background flush worker if there is space for the tables that the worker will flush
+    /// from the fjall journal files.
     fn open_wal(&self, dir: &Path) -> Result<Wal, StorageError> {
         let mut bytes = 0;
         for (_, path) in journal::list_journals(dir)? {
@@ -126,38 +127,38 @@ impl OpenContext {
         }
         Wal::open(
             dir,
-            &self.folder.lock,
-            self.room.check_space_for_run(bytes).is_ok(),
+            &self.data_dir.lock,
+            self.disk_budget.check_space_for_flush(bytes).is_ok(),
         )
     }
 
     fn scan_log(&mut self) -> Result<(), OpenError> {
-        let wal = self.folder.paths.wal();
-        let scan = journal::scan_journals(&wal, Database::Wal)?;
-        if !scan.missing.is_empty() {
-            self.fail_if_corrupt_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
+        let wal = self.data_dir.paths.wal();
+        let scan = journal::scan_journals(&wal, DatabaseKind::Wal)?;
+        if !scan.other_corruption.is_empty() {
+            self.reject_corruption_if_only_voter(&format!("the log is corrupt: {}", scan.describe()))?;
         }
         if scan.is_damaged() {
-            self.mark_suspect(format!("the log is corrupt: {}", scan.describe()))?;
+            self.record_possible_data_loss(format!("the log is corrupt: {}", scan.describe()))?;
         }
         if self.one_slot_bad && !scan.torn.is_empty() {
-            // A crash can corrupt the log or the file `mark`, but not both. So one of them was corrupted in another
-            // way.
-            self.mark_suspect(
+            // A crash can corrupt the log or the log checkpoint file, but not both. So a crash alone cannot explain
+            // this corruption.
+            self.record_possible_data_loss(
                 "a record in the log checkpoint file (`mark`) and the end of the log are both unreadable"
                     .to_owned(),
             )?;
         }
         self.fail_if_only_voter()?;
         self.truncate_journals(&scan)?;
-        Ok(journal::rewrite_newest_journal(&wal, &self.folder.faults)?)
+        Ok(journal::rewrite_newest_journal(&wal, &self.data_dir.faults)?)
     }
 
     pub(super) fn truncate_journals(&mut self, scan: &JournalRepairs) -> Result<(), OpenError> {
         for cut in &scan.torn {
             let copy = self.truncate_journal(cut, false)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
-            self.findings.push(Finding::TornTail {
+            self.findings.push(RecoveryFinding::TornTail {
                 journal,
                 reason,
                 offset,
@@ -167,7 +168,7 @@ impl OpenContext {
         for cut in &scan.damaged {
             let copy = self.truncate_journal(cut, true)?;
             let (journal, reason, offset) = (cut.path.clone(), cut.reason, cut.offset);
-            self.findings.push(Finding::Damage {
+            self.findings.push(RecoveryFinding::Damage {
                 journal,
                 reason,
                 offset,
@@ -182,41 +183,48 @@ impl OpenContext {
         cut: &journal::JournalTruncation,
         whole: bool,
     ) -> Result<std::path::PathBuf, StorageError> {
-        journal::quarantine_and_truncate(&self.folder.paths, cut, whole, &self.folder.faults)
+        journal::quarantine_and_truncate(&self.data_dir.paths, cut, whole, &self.data_dir.faults)
     }
 
-    fn replace_log(&mut self, reason: String) -> Result<Log, OpenError> {
-        let text = format!("the log is unusable: {reason}");
-        self.fail_if_corrupt_only_voter(&text)?;
-        self.mark_suspect(text)?;
-        let path = self.folder.paths.wal();
-        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &path)? {
-            self.findings.push(Finding::LogMoved { reason, moved });
+    fn replace_log(&mut self, reason: String) -> Result<RecoveredLog, OpenError> {
+        let text = format!("the Raft log is unusable: {reason}");
+        self.reject_corruption_if_only_voter(&text)?;
+        self.record_possible_data_loss(text)?;
+        let path = self.data_dir.paths.wal();
+        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &path)? {
+            self.findings.push(RecoveryFinding::LogMoved { reason, moved });
         }
         let wal = self.open_wal(&path)?;
-        dir::sync_directory(&self.folder.paths.root)?;
-        Ok(Log {
+        dir::sync_directory(&self.data_dir.paths.root)?;
+        Ok(RecoveredLog {
             wal,
             hard: HardStateRecord::default(),
             base: CompactionRecord::default(),
-            chain: Chain::new(LogBase::default()),
+            chain: LogScan::new(LogBase::default()),
             restart: true,
             damage: None,
         })
     }
 
-    /// Makes a log with a corrupt table start at the applied position, if it is intact from there on. The state
-    /// includes all earlier entries, so nothing is lost.
-    pub(super) fn skip_corrupt_prefix(&mut self, log: &mut Log, tables: &Tables) -> Result<(), OpenError> {
+    /// If a table of the log is corrupt but all entries after the applied position are intact, drops the
+    /// earlier entries. They are already applied, so nothing is lost.
+    pub(super) fn skip_corrupt_prefix(
+        &mut self,
+        log: &mut RecoveredLog,
+        tables: &Tables,
+    ) -> Result<(), OpenError> {
         let applied = tables.applied_position();
         let Some(membership) = membership::membership_at_index(&self.memberships, applied.id.index) else {
             return Ok(());
         };
-        if log.damage.is_none() || log.chain.broken.is_none() || applied.id.index <= log.chain.last.id.index {
+        if log.damage.is_none()
+            || log.chain.break_reason.is_none()
+            || applied.id.index <= log.chain.last.id.index
+        {
             return Ok(());
         }
-        let chain = self.read_chain(&log.wal, applied, log.damage.as_deref())?;
-        if chain.broken.is_none() {
+        let chain = self.scan_and_verify_entries(&log.wal, applied, log.damage.as_deref())?;
+        if chain.break_reason.is_none() {
             log.base = CompactionRecord {
                 base: applied,
                 membership: Some((applied.id.index, membership.clone())),
@@ -227,25 +235,25 @@ impl OpenContext {
     }
 
     /// Takes the memberships from the log, and checks that its checksum chain reaches its last key.
-    pub(super) fn check_chain(&mut self, log: &Log) -> Result<(), OpenError> {
+    pub(super) fn check_log_continuity(&mut self, log: &RecoveredLog) -> Result<(), OpenError> {
         let mut memberships: Memberships = log.base.membership.clone().into_iter().collect();
         memberships.extend(log.chain.memberships.iter().cloned());
         if !memberships.is_empty() {
             self.memberships = memberships;
         }
         self.fail_if_only_voter()?;
-        let Some(reason) = &log.chain.broken else {
+        let Some(reason) = &log.chain.break_reason else {
             return Ok(());
         };
         let text = format!("the log is incomplete: {reason}");
         if log.damage.is_some() {
-            self.fail_if_corrupt_only_voter(&text)?;
+            self.reject_corruption_if_only_voter(&text)?;
         }
-        self.mark_suspect(text)
+        self.record_possible_data_loss(text)
     }
 
     /// Checks that the log contains all entries up to the recorded fsync position.
-    pub(super) fn check_synced_position(&mut self, log: &mut Log) -> Result<(), OpenError> {
+    pub(super) fn check_synced_position(&mut self, log: &mut RecoveredLog) -> Result<(), OpenError> {
         let synced = self.mark.synced;
         if log.restart || synced.id.index < log.base.base.id.index {
             return Ok(());
@@ -261,11 +269,11 @@ impl OpenContext {
             let configuration = snapshot.meta().configuration.clone();
             self.memberships = vec![(synced.id.index, configuration.clone())];
             log.plan_reset(synced, Some((synced.id.index, configuration)));
-            self.findings.push(Finding::LogRestarted(synced.id.index));
+            self.findings.push(RecoveryFinding::LogRestarted(synced.id.index));
             return Ok(());
         }
         let end = log.last().id;
-        self.mark_suspect(format!(
+        self.record_possible_data_loss(format!(
             "the log was synced up to entry {} of term {}, but that entry is missing and the log now ends at entry \
              {} of term {}",
             synced.id.index, synced.id.term, end.index, end.term
@@ -283,13 +291,13 @@ impl OpenContext {
     /// Copies the usable entries and `records` into a new database, and then quarantines the entire current one.
     pub(super) fn rewrite_log(
         &mut self,
-        mut log: Log,
+        mut log: RecoveredLog,
         records: &WalChange,
         reason: String,
-    ) -> Result<Log, OpenError> {
-        let paths = self.folder.paths.clone();
+    ) -> Result<RecoveredLog, OpenError> {
+        let paths = self.data_dir.paths.clone();
         let (mut next, end) = (log.base.base.id.index.next(), log.last().id.index.next());
-        let copy = Wal::open(&paths.new_wal_dir(), &self.folder.lock, true)?;
+        let copy = Wal::open(&paths.new_wal_dir(), &self.data_dir.lock, true)?;
         let reader = LogReader::new(log.wal, Arc::new(AtomicU64::new(next.0)));
         while next < end {
             let entries = reader
@@ -311,7 +319,7 @@ impl OpenContext {
         finish_rewrite(&paths)?;
         if let Some(moved) = moved {
             crate::recover::record_last_entry(&moved, log.chain.last.id)?;
-            self.findings.push(Finding::LogMoved { reason, moved });
+            self.findings.push(RecoveryFinding::LogMoved { reason, moved });
         }
         log.wal = self.open_wal(&paths.wal())?;
         Ok(log)

@@ -3,11 +3,11 @@
 use raft::{Configuration, Index, LogBase};
 
 use super::OpenContext;
-use super::log::Log;
+use super::log::RecoveredLog;
 use crate::database::DatabaseScan;
 use crate::error::{OpenError, StorageError};
-use crate::finding::Finding;
-use crate::journal::{self, Database};
+use crate::recovery_finding::RecoveryFinding;
+use crate::journal::{self, DatabaseKind};
 use crate::snapshot::SnapshotFile;
 use crate::table::Tables;
 use crate::{StateLayout, dir, membership};
@@ -21,27 +21,27 @@ impl OpenContext {
     pub(super) fn open_state(
         &mut self,
         survey: DatabaseScan,
-        log: &Log,
+        log: &RecoveredLog,
     ) -> Result<TablesOrCorruption, OpenError> {
-        let survey = self.restore_manifests(survey, Database::State)?;
+        let survey = self.restore_manifests(survey, DatabaseKind::State)?;
         if !survey.damage.is_empty() {
             return Ok(Err(survey.damage.join("; ")));
         }
         if self.repairs_state
-            || (log.chain.broken.is_none() && !log.restart && self.can_rebuild_state(log)?)
+            || (log.chain.break_reason.is_none() && !log.restart && self.can_rebuild_state(log)?)
         {
             let damage = survey.verify()?;
             if !damage.is_empty() {
                 return Ok(Err(damage.join("; ")));
             }
         }
-        let scan = journal::scan_journals(&self.folder.paths.state(), Database::State)?;
+        let scan = journal::scan_journals(&self.data_dir.paths.state_dir(), DatabaseKind::State)?;
         if scan.is_damaged() {
             return Ok(Err(scan.describe()));
         }
         self.truncate_journals(&scan)?;
-        survey.prepare(&self.folder.paths, &mut self.findings)?;
-        let opened = Tables::open(&self.folder.tables_context(self.room.clone()));
+        survey.prepare_for_open(&self.data_dir.paths, &mut self.findings)?;
+        let opened = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()));
         match opened.and_then(|tables| {
             tables
                 .map(|it| it.interrupted_install_position().map(|_| it))
@@ -49,7 +49,7 @@ impl OpenContext {
         }) {
             Ok(Some(tables)) => Ok(Ok(tables)),
             Ok(None) => Ok(Err("the applied index record is corrupt".to_owned())),
-            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} marker is corrupt"))),
+            Err(StorageError::StateRecord { what }) => Ok(Err(format!("the {what} record in the state tables is corrupt"))),
             Err(error) if error.is_os_error() => Err(error.into()),
             Err(error) => match survey.verify()?.join("; ") {
                 damage if damage.is_empty() => Err(error.into()),
@@ -82,44 +82,45 @@ impl OpenContext {
     /// Replaces unusable tables, and reconciles the applied position of the tables with the log.
     pub(super) fn recover_state(
         &mut self,
-        log: &mut Log,
+        log: &mut RecoveredLog,
         found: TablesOrCorruption,
     ) -> Result<Tables, OpenError> {
         let tables = match found {
             Ok(tables) => tables,
             Err(reason) => self.replace_state(log, reason)?,
         };
-        let tables = self.finish_install(log, tables)?;
+        let tables = self.finish_snapshot_install(log, tables)?;
         self.reconcile_with_log(log, tables)
     }
 
     /// Whether the log begins with the first entry, or continues from a snapshot.
-    fn can_rebuild_state(&self, log: &Log) -> Result<bool, StorageError> {
+    fn can_rebuild_state(&self, log: &RecoveredLog) -> Result<bool, StorageError> {
         Ok(log.base.base == LogBase::default() || self.snapshot_matching_log(log)?.is_some())
     }
 
     /// Quarantines unusable tables and creates empty ones. If they cannot be rebuilt, the log is discarded as well, and
     /// the leader must resend everything.
-    fn replace_state(&mut self, log: &mut Log, reason: String) -> Result<Tables, OpenError> {
+    fn replace_state(&mut self, log: &mut RecoveredLog, reason: String) -> Result<Tables, OpenError> {
         if !self.can_rebuild_state(log)? {
             let text = format!(
                 "the state tables are unusable ({reason}), and no snapshot is available to rebuild them"
             );
-            self.fail_if_corrupt_only_voter(&text)?;
-            self.mark_suspect(text)?;
+            self.reject_corruption_if_only_voter(&text)?;
+            self.record_possible_data_loss(text)?;
             log.plan_reset(LogBase::default(), self.newest_membership());
         }
-        if let Some(moved) = dir::move_to_quarantine(&self.folder.paths, &self.folder.paths.state())? {
-            self.findings.push(Finding::StateMoved { reason, moved });
+        if let Some(moved) = dir::move_to_quarantine(&self.data_dir.paths, &self.data_dir.paths.state_dir())?
+        {
+            self.findings.push(RecoveryFinding::StateMoved { reason, moved });
         }
-        let tables = Tables::open(&self.folder.tables_context(self.room.clone()))?;
-        dir::sync_directory(&self.folder.paths.root)?;
+        let tables = Tables::open(&self.data_dir.tables_context(self.disk_budget.clone()))?;
+        dir::sync_directory(&self.data_dir.paths.root)?;
         Ok(tables.ok_or(StorageError::StateRecord { what: "applied" })?)
     }
 
     /// The newest snapshot, if the log can continue from it: it is not older than the log's base, and its last entry is
     /// in the log or after its end.
-    fn snapshot_matching_log(&self, log: &Log) -> Result<Option<SnapshotFile>, StorageError> {
+    fn snapshot_matching_log(&self, log: &RecoveredLog) -> Result<Option<SnapshotFile>, StorageError> {
         let Some(file) = self.snapshots.latest_file() else {
             return Ok(None);
         };
@@ -131,28 +132,34 @@ impl OpenContext {
         Ok((meets && file.is_intact()?).then_some(file))
     }
 
-    /// Completes an installation that was interrupted by a crash.
-    fn finish_install(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    /// Completes a snapshot installation that was interrupted by a crash.
+    fn finish_snapshot_install(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let Some(point) = tables.interrupted_install_position()? else {
             return Ok(tables);
         };
         match self.snapshots.latest_file() {
             Some(file) if file.log_position().id.index >= point.id.index && file.is_intact()? => {
                 let installed = tables.install(&file)?;
-                self.findings.push(Finding::StateInstalled(installed.id.index));
+                self.findings
+                    .push(RecoveryFinding::StateInstalled(installed.id.index));
                 Ok(tables)
             }
             _ => self.discard_state(log, tables, "the snapshot that was being installed is missing"),
         }
     }
 
-    fn discard_state(&mut self, log: &mut Log, tables: Tables, reason: &str) -> Result<Tables, OpenError> {
+    fn discard_state(
+        &mut self,
+        log: &mut RecoveredLog,
+        tables: Tables,
+        reason: &str,
+    ) -> Result<Tables, OpenError> {
         drop(tables);
         self.replace_state(log, reason.to_owned())
     }
 
     /// Checks that the applied position is in the log.
-    fn reconcile_with_log(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn reconcile_with_log(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         let applied = tables.applied_position();
         let base = log.base.base;
         if applied.id.index < base.id.index {
@@ -161,11 +168,12 @@ impl OpenContext {
         match log.position_at_index(applied.id.index)? {
             Some(found) if found == applied => Ok(tables),
             Some(_) => {
-                self.mark_suspect(format!(
+                self.record_possible_data_loss(format!(
                     "log entry {} differs from the entry that was applied",
                     applied.id.index
                 ))?;
-                let tables = self.discard_state(log, tables, "they have diverged from the log")?;
+                let tables =
+                    self.discard_state(log, tables, "the applied state has diverged from the log")?;
                 if tables.applied_position().id.index < log.base.base.id.index {
                     return self.catch_up_state(log, tables);
                 }
@@ -173,7 +181,7 @@ impl OpenContext {
             }
             None => {
                 // The tables contain entries that are missing at the end of the log.
-                self.mark_suspect(format!(
+                self.record_possible_data_loss(format!(
                     "the log ends at entry {}, but the state tables are at entry {}",
                     log.last().id.index,
                     applied.id.index
@@ -186,10 +194,11 @@ impl OpenContext {
     }
 
     /// Handles tables whose applied position is before the start of the log. A snapshot must fill the gap.
-    fn catch_up_state(&mut self, log: &mut Log, tables: Tables) -> Result<Tables, OpenError> {
+    fn catch_up_state(&mut self, log: &mut RecoveredLog, tables: Tables) -> Result<Tables, OpenError> {
         if let Some(file) = self.snapshot_matching_log(log)? {
             let installed = tables.install(&file)?;
-            self.findings.push(Finding::StateInstalled(installed.id.index));
+            self.findings
+                .push(RecoveryFinding::StateInstalled(installed.id.index));
             if installed.id.index > log.last().id.index {
                 // This snapshot is complete and was sent by a leader, so everything in it is committed. The entries
                 // before it are not needed any more.
@@ -198,7 +207,7 @@ impl OpenContext {
             return Ok(tables);
         }
         let applied = tables.applied_position();
-        self.mark_suspect(format!(
+        self.record_possible_data_loss(format!(
             "the log starts after entry {}, but the state tables are at entry {}, and no snapshot covers the gap",
             log.base.base.id.index, applied.id.index
         ))?;
@@ -207,9 +216,9 @@ impl OpenContext {
         Ok(tables)
     }
 
-    fn reset_log(&mut self, log: &mut Log, point: LogBase) {
-        // If this node may continue because it is the only voter, it remains so, even if the state has not reached the
-        // latest membership.
+    fn reset_log(&mut self, log: &mut RecoveredLog, point: LogBase) {
+        // A node that was allowed to start as the only voter must remain the only voter, even if it has not
+        // applied the latest membership.
         let is_lone = membership::is_only_voter(&self.memberships, self.mark.node_id);
         let newest = self.memberships.last().map(|(_, configuration)| configuration);
         let known = match newest.filter(|_| is_lone) {
@@ -218,7 +227,7 @@ impl OpenContext {
         };
         let membership = known.map(|configuration| (point.id.index, configuration));
         log.plan_reset(point, membership.or_else(|| self.newest_membership()));
-        self.findings.push(Finding::LogRestarted(point.id.index));
+        self.findings.push(RecoveryFinding::LogRestarted(point.id.index));
     }
 
     fn newest_membership(&self) -> Option<(Index, Configuration)> {

@@ -1,4 +1,5 @@
-//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to that of this node.
+//! Quarantined logs in `aside/`: finds their last entries, and appends the log of another member to this
+//! node's log.
 //!
 //! A member whose state is lost cannot apply its log, and moves it to `aside/`. If that happens to a majority, these
 //! logs may be the only copies of acknowledged writes. Together with the state of an intact member, they contain all
@@ -13,19 +14,19 @@ use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::{self, Database};
+use crate::journal::{self, DatabaseKind};
 use crate::log::{Wal, WalChange, entry_position};
 
 /// File in a quarantined log that stores the index and term of its last intact entry. It avoids opening the database,
 /// which would modify it.
 pub(super) const LAST_ENTRY_FILE: &str = "LAST";
 
-/// A log in `aside/`.
+/// A Raft log in the quarantine directory `aside/`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct QuarantinedLog {
     /// Path of the log.
     pub path: String,
-    /// Last entry of the log. The term is 0 if the index is only known from the journals.
+    /// Last entry of the log. The term is 0 if the index is only known from the fjall journal files.
     pub last: EntryId,
 }
 
@@ -43,7 +44,7 @@ impl std::fmt::Display for QuarantinedLog {
 pub(crate) fn record_last_entry(log: &Path, last: EntryId) -> Result<(), StorageError> {
     let text = format!("{} {}\n", last.index, last.term);
     match dir::write_file_atomically(&log.join(LAST_ENTRY_FILE), text.as_bytes()) {
-        // The journals provide nearly the same information.
+        // The file is optional: the last index can also be estimated from the fjall journal files.
         Err(error) if error.is_disk_full() => Ok(()),
         written => written,
     }
@@ -103,19 +104,19 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
     let directory = DataDir::open(dir)?;
     let other = open_source_log(&directory, source).map_err(unusable)?;
     let Some((_, base)) = other.read_metadata_records()? else {
-        return Err(unusable("its first record is missing or corrupt".to_owned()));
+        return Err(unusable("the log's metadata is missing or corrupt".to_owned()));
     };
-    let opened = directory.start(super::options(layout))?;
+    let opened = directory.start(super::recovery_options(layout))?;
     let (own, last) = (&opened.writer.state, opened.recovered.last);
     // Entries above the commit index of this node may be replaced, as a leader would replace them.
     let joint = opened.recovered.hard_state.commit.max(base.base.id.index);
-    let chain = other.read_chain(base.base, joint);
+    let chain = other.scan_and_verify_entries(base.base, joint);
     if !is_newer(chain.last.id, last) {
         return Ok(last);
     }
     if joint > last.index {
         return Err(unusable(format!(
-            "it starts after entry {joint}, but the log of this node ends at entry {}",
+            "the source log starts after entry {joint}, but the log of this node ends at entry {}",
             last.index
         )));
     }
@@ -129,7 +130,7 @@ pub fn append_log(dir: impl AsRef<Path>, source: &Path, layout: StateLayout) -> 
         .is_none_or(|(point, first)| first.previous != point.checksum)
     {
         return Err(unusable(format!(
-            "its entry {joint} differs from that of this node, so the two logs have diverged"
+            "the source log and this node's log have diverged: entry {joint} differs"
         )));
     }
     own.wal.commit(&WalChange {
@@ -148,12 +149,12 @@ fn open_source_log(dir: &DataDir, source: &Path) -> Result<Wal, String> {
     let text = |error: StorageError| error.to_string();
     // Opening would create an empty database.
     if !source.join("keyspaces").is_dir() {
-        return Err("no log found at this path".to_owned());
+        return Err("no Raft log found at this path".to_owned());
     }
-    let damage = DatabaseScan::with_quick_checks(source, Database::Wal)
+    let damage = DatabaseScan::scan_with_quick_checks(source, DatabaseKind::Wal)
         .map_err(text)?
         .damage;
-    let scan = journal::scan_journals(source, Database::Wal).map_err(text)?;
+    let scan = journal::scan_journals(source, DatabaseKind::Wal).map_err(text)?;
     if !damage.is_empty() {
         return Err(damage.join("; "));
     }

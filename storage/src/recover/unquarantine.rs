@@ -5,13 +5,13 @@ use std::path::{Path, PathBuf};
 
 use raft::Boot;
 
-use super::{RecoveryReport, report};
+use super::{RecoveryReport, build_report};
 use crate::data_dir::DataDir;
 use crate::database::DatabaseScan;
 use crate::dir::{self, Paths};
 use crate::error::{OpenError, StorageError};
-use crate::journal::Database;
-use crate::mark::{Mark, MarkFile, Slots};
+use crate::journal::DatabaseKind;
+use crate::checkpoint::{CheckpointFile, CheckpointSlots, LogCheckpoint};
 use crate::open::{self, OpenMode};
 use crate::{StateLayout, membership};
 
@@ -28,7 +28,7 @@ pub struct UnquarantineReport {
     /// Whether a leader must confirm that this node has caught up before it counts towards a quorum again.
     pub is_suspect: bool,
     /// Whether the log predates this node's re-initialization, so that the node is not a voter in it.
-    pub is_stranger: bool,
+    pub is_earlier_incarnation: bool,
 }
 
 /// Restores the newest log and the newest state among the `wanted` names in the quarantine directory `aside/`, or among
@@ -36,8 +36,8 @@ pub struct UnquarantineReport {
 /// (possible data loss) afterwards, because it may have acknowledged later entries.
 ///
 /// # Errors
-/// The directory is in use, the file `mark` with the node's identity is unreadable, or the quarantined log or state is
-/// missing or corrupt. Nothing is changed in that case.
+/// The directory is in use, the log checkpoint file with the node's identity is unreadable, or the quarantined log or
+/// state is missing or corrupt. Nothing is changed in that case.
 pub fn unquarantine(
     dir: impl AsRef<Path>,
     wanted: &[String],
@@ -48,21 +48,23 @@ pub fn unquarantine(
     let chosen = select_quarantined_dirs(&paths, wanted)?;
     for (source, place) in &chosen {
         let database = if *place == paths.wal() {
-            Database::Wal
+            DatabaseKind::Wal
         } else {
-            Database::State
+            DatabaseKind::State
         };
         reject_if_corrupt(source, database, !wanted.is_empty())?;
     }
-    let Slots::Read { mark, sequence, .. } = directory.slots else {
+    let CheckpointSlots::Read { mark, sequence, .. } = directory.slots else {
         return Err(OpenError::MarkLost { folder: paths.root });
     };
-    MarkFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(Mark {
-        suspicion: Some(Boot(mark.boot.0 + 1)),
-        is_old_copy: false,
-        ..mark
-    })?;
-    // Snapshots belong to the current log.
+    CheckpointFile::open(&paths.mark_file(), mark, sequence, &directory.faults)?.write_both_slots(
+        LogCheckpoint {
+            suspicion: Some(Boot(mark.boot.0 + 1)),
+            is_old_copy: false,
+            ..mark
+        },
+    )?;
+    // The existing snapshots match the log that is being replaced, so they are quarantined with it.
     let mut present = dir::list(&paths.snapshots())?;
     present.extend(chosen.iter().map(|(_, place)| place.clone()));
     let mut moves = Vec::new();
@@ -87,29 +89,32 @@ pub fn unquarantine(
     } else {
         OpenMode::Normal
     };
-    let opened = open::open(DataDir::open(&paths.root)?, super::options(layout), mode)?;
+    let opened = open::open(DataDir::open(&paths.root)?, super::recovery_options(layout), mode)?;
     let (node, newest) = (opened.identity, opened.recovered.configurations.last());
     let listed = newest.and_then(|(_, configuration)| configuration.members.get(&node.id));
     Ok(UnquarantineReport {
-        is_stranger: listed.is_some_and(|member| member.incarnation != node.incarnation),
+        is_earlier_incarnation: listed.is_some_and(|member| member.incarnation != node.incarnation),
         moves,
-        recovery: report(&opened, Some(mark.synced.id.index)),
+        recovery: build_report(&opened, Some(mark.synced.id.index)),
         is_suspect: opened.recovered.suspicion.is_some(),
     })
 }
 
 /// Most quarantined data is in fact corrupt. A database that can at least be opened is accepted if the operator named
 /// it explicitly.
-fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Result<(), OpenError> {
-    let survey = DatabaseScan::with_quick_checks(source, database)?;
+fn reject_if_corrupt(source: &Path, database: DatabaseKind, is_named: bool) -> Result<(), OpenError> {
+    let survey = DatabaseScan::scan_with_quick_checks(source, database)?;
     let (damage, hint) = match survey.damage.is_empty() {
         false => (survey.damage, "the database cannot be opened"),
         true if is_named => return Ok(()),
-        true => (survey.verify()?, "specify it by name to restore it anyway"),
+        true => (
+            survey.verify()?,
+            "specify the quarantined directory by name to restore it anyway",
+        ),
     };
     match damage.is_empty() {
         true => Ok(()),
-        false => Err(OpenError::AsideDamaged {
+        false => Err(OpenError::QuarantineCorrupt {
             reason: damage.join("; "),
             hint,
         }),
@@ -118,7 +123,7 @@ fn reject_if_corrupt(source: &Path, database: Database, is_named: bool) -> Resul
 
 /// Selects the directories in `aside/` to restore, each with its destination.
 fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(PathBuf, PathBuf)>, OpenError> {
-    let lacks = |what: String| OpenError::NotAside {
+    let lacks = |what: String| OpenError::NotQuarantined {
         folder: paths.quarantine_dir(),
         what,
     };
@@ -132,7 +137,7 @@ fn select_quarantined_dirs(paths: &Paths, wanted: &[String]) -> Result<Vec<(Path
         .iter()
         .find(|name| !names.contains(name) || kind_of(name).is_none())
     {
-        return Err(lacks(format!("log or state named {unknown}")));
+        return Err(lacks(format!("quarantined log or state directory named {unknown}")));
     }
     let candidates = if wanted.is_empty() { &names } else { wanted };
     let newest = |kind| {
@@ -164,11 +169,11 @@ impl fmt::Display for UnquarantineReport {
             writeln!(f, "moved {} to {}", from.display(), to.display())?;
         }
         write!(f, "{}", self.recovery)?;
-        if self.is_stranger {
+        if self.is_earlier_incarnation {
             write!(
                 f,
-                "\nthis log belongs to an earlier incarnation of the node, so the node is not a voter in it; run \
-                 `rnacos recover force-single` before you start the node"
+                "\nthe restored log predates the re-initialization of this node, so the node is not a voter in it; \
+                 run `rnacos recover force-single` before you start the node"
             )?;
         } else if self.is_suspect {
             write!(

@@ -12,19 +12,19 @@ use raft::Index;
 use crate::error::StorageError;
 use crate::log::Wal;
 
-/// Interval at which the thread checks again. Entries can be flushed to a table after their removal, and a full volume
-/// can delay a deletion.
+/// Interval at which the cleaner looks for obsolete tables. Entries can be flushed to a table after their
+/// removal, and a full volume can delay a deletion.
 const CLEANUP_INTERVAL: Duration = Duration::from_secs(5);
 
-pub(super) struct Cleaner {
+pub(super) struct LogCleaner {
     /// First index of the log.
     first: Arc<AtomicU64>,
     wake: Option<SyncSender<()>>,
     thread: Option<JoinHandle<Result<(), StorageError>>>,
 }
 
-impl Cleaner {
-    pub(super) fn start(wal: Wal, base: Index) -> std::io::Result<Cleaner> {
+impl LogCleaner {
+    pub(super) fn start(wal: Wal, base: Index) -> std::io::Result<LogCleaner> {
         let first = Arc::new(AtomicU64::new(base.next().0));
         let (wake, woken) = mpsc::sync_channel(1);
         let newest = Arc::clone(&first);
@@ -39,7 +39,7 @@ impl Cleaner {
         let thread = std::thread::Builder::new()
             .name("log-cleaner".into())
             .spawn(work)?;
-        Ok(Cleaner {
+        Ok(LogCleaner {
             first,
             wake: Some(wake),
             thread: Some(thread),
@@ -57,16 +57,16 @@ impl Cleaner {
     /// The error that terminated the thread early, if any.
     pub(super) fn failure(&mut self) -> Option<StorageError> {
         let thread = self.thread.take_if(|thread| thread.is_finished())?;
-        let panicked = |_| Some(StorageError::Panicked("the log cleaner panicked".into()));
+        let panicked = |_| Some(StorageError::Panicked("the thread that deletes compacted log files panicked".into()));
         thread.join().map_or_else(panicked, Result::err)
     }
 }
 
-impl Drop for Cleaner {
+impl Drop for LogCleaner {
     fn drop(&mut self) {
         self.wake = None;
         if let Some(Ok(Err(error))) = self.thread.take().map(JoinHandle::join) {
-            tracing::warn!(%error, "failed to delete old log tables; they will be deleted at the next start");
+            tracing::warn!(%error, "failed to delete compacted Raft log files; they will be deleted at the next start");
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Reduces several writes of the core to one final operation for each key of the log.
+//! Reduces several writes of the Raft core to one final operation for each key of the log.
 
 use std::collections::VecDeque;
 
@@ -23,7 +23,7 @@ pub(super) struct CoalescedWrites {
     pub(super) hard: HardState,
     /// Memberships after the change; `None` if they stay the same.
     pub(super) memberships: Option<Memberships>,
-    /// Whether the suspect state (possible data loss) is set (`true`) or cleared (`false`); `None` if unchanged.
+    /// Whether the data loss flag is set (`true`) or cleared (`false`); `None` if unchanged.
     pub(super) is_suspect: Option<bool>,
     /// Whether the change includes more than the term and vote.
     pub(super) changes_log: bool,
@@ -103,7 +103,7 @@ impl CoalescedWrites {
     fn truncate(&mut self, from: Index, state: &WriterState) -> Result<(), StorageError> {
         assert!(
             from > self.base.id.index,
-            "truncation at {from} is below the compaction point {}",
+            "log truncation at index {from} is below the compaction point {}",
             self.base.id.index
         );
         if from > self.last.id.index {
@@ -119,7 +119,7 @@ impl CoalescedWrites {
             // No buffered entry remains after truncation, so read the last entry from the WAL.
             None => match state.wal.entry(stays)? {
                 Some(entry) => entry_position(&entry),
-                None => panic!("entry {stays} is not in the log, which is being truncated after it"),
+                None => panic!("cannot truncate the log after entry {stays}: the entry is missing"),
             },
         };
         if self.entries.is_empty() {
@@ -150,7 +150,11 @@ impl CoalescedWrites {
             "entry {} does not continue the checksum chain",
             entry.id.index
         );
-        assert!(entry.is_intact(), "entry {} is not intact", entry.id.index);
+        assert!(
+            entry.is_intact(),
+            "checksum mismatch in log entry {}",
+            entry.id.index
+        );
         if entry.kind == EntryKind::Configuration {
             let Ok(configuration) = raft::Configuration::decode(&entry.payload) else {
                 panic!("entry {} contains an invalid membership", entry.id.index)

@@ -1,8 +1,8 @@
 //! How the log writer handles a full or nearly full volume.
 //!
-//! The core accepts no entries once it has been notified that space is low. But another program can fill the volume
-//! between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer waits until
-//! the same batch fits. Meanwhile the node serves reads.
+//! The Raft core accepts no entries once it has been notified that space is low. But another program can fill the
+//! volume between two checks, and then a write fails. That only blocks writes: the log is reopened, and the writer
+//! waits until the same batch fits. Meanwhile the node serves reads.
 
 use std::path::Path;
 use std::sync::atomic::Ordering::{Relaxed, Release};
@@ -19,7 +19,7 @@ use crate::space::SpaceMonitor;
 /// Interval at which a write that is waiting for free space checks the volume.
 const DISK_FULL_POLL_INTERVAL: Duration = Duration::from_millis(200);
 
-/// Upper estimate of the journal overhead per row, excluding the entry itself.
+/// Upper estimate of the fjall journal overhead per row, excluding the entry itself.
 const JOURNAL_ROW_OVERHEAD_BYTES: u64 = 64;
 
 impl Writer<'_> {
@@ -34,10 +34,10 @@ impl Writer<'_> {
         if self.state.space.level() != DiskSpaceLevel::Ample {
             self.state
                 .ballast
-                .release_for_write(self.state.room.free_bytes(), bytes);
+                .release_for_write(self.state.disk_budget.free_bytes(), bytes);
         }
         while let Err(error) = self.state.wal.commit(change) {
-            self.reopen_after(error, bytes)?;
+            self.reopen_if_disk_full(error, bytes)?;
             self.wait_for_disk_space(bytes)?;
         }
         Ok(())
@@ -49,7 +49,9 @@ impl Writer<'_> {
     ) -> Result<(), StorageError> {
         loop {
             match membership::store(&self.state.members_path, memberships, &self.state.faults) {
-                Err(error) if error.is_disk_full() && self.state.room.is_failure_due_to_disk_full(0) => {
+                Err(error)
+                    if error.is_disk_full() && self.state.disk_budget.is_failure_due_to_disk_full(0) =>
+                {
                     self.wait_for_disk_space(0)?
                 }
                 stored => return stored,
@@ -57,12 +59,13 @@ impl Writer<'_> {
         }
     }
 
-    /// Reopens the log if a flush has filled the volume, and restores its worker when there is free space.
-    pub(super) fn keep_log_open(&mut self) -> Result<(), StorageError> {
+    /// Reopens the log if a flush has filled the volume, and restores its background flush worker when there is free
+    /// space.
+    pub(super) fn reopen_log_if_needed(&mut self) -> Result<(), StorageError> {
         if let Err(error) = self.state.wal.check_not_poisoned() {
-            return self.reopen_after(error, 0);
+            return self.reopen_if_disk_full(error, 0);
         }
-        if !self.state.wal.has_worker() && self.has_space_to_flush() {
+        if !self.state.wal.has_flush_worker() && self.has_space_to_flush() {
             self.state.wal.reopen(true, &self.state.faults)?;
         }
         Ok(())
@@ -73,17 +76,18 @@ impl Writer<'_> {
         !is_critical
             && self
                 .state
-                .room
-                .check_space_for_run(self.state.wal.pending_bytes())
+                .disk_budget
+                .check_space_for_flush(self.state.wal.pending_bytes())
                 .is_ok()
     }
 
-    /// Reopens the log without a worker if a full volume explains the error. Otherwise returns the error.
-    fn reopen_after(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
+    /// Reopens the log without a background flush worker if a full volume explains the error. Otherwise returns the
+    /// error.
+    fn reopen_if_disk_full(&mut self, error: StorageError, bytes: u64) -> Result<(), StorageError> {
         if !error.may_be_disk_full()
             || !self
                 .state
-                .room
+                .disk_budget
                 .is_failure_due_to_disk_full(bytes + self.state.wal.pending_bytes())
         {
             return Err(error);
@@ -118,17 +122,17 @@ impl Writer<'_> {
     pub(super) fn report_space(&mut self) -> bool {
         (self.measured_at, self.must_measure) = (Instant::now(), false);
         let store = self.state.tables.store();
-        // Rows are written twice: first as a run, then again when runs are merged.
+        // Rows are written twice: first by the flush, then again by the compaction.
         let mut pending_bytes = self.state.wal.pending_bytes() + 2 * store.pending_bytes();
         if store.is_waiting_for_space() {
             // While rows cannot be flushed, for whatever reason, no additional ones may be accepted.
-            pending_bytes = pending_bytes.max(self.state.room.free_bytes());
+            pending_bytes = pending_bytes.max(self.state.disk_budget.free_bytes());
         }
         let changed = self.state.space.measure(pending_bytes);
         let (space, metrics) = (&self.state.space, &self.state.metrics);
         metrics.free_bytes.store(space.free_bytes(), Relaxed);
         let live = store.live_rows_size();
-        let excess = live.map(|live| space.excess_bytes(self.state.tables.size_bytes(), live.bytes));
+        let excess = live.map(|live| space.bytes_to_delete(self.state.tables.size_bytes(), live.bytes));
         metrics.excess_bytes.store(excess.unwrap_or(0), Relaxed);
         metrics
             .excess_index
@@ -137,7 +141,7 @@ impl Writer<'_> {
             self.state.ballast.fill();
         }
         if let Some(level) = changed {
-            log_space(self.data_dir(), space);
+            log_disk_space_level(self.data_dir(), space);
             (self.complete)(WriterEvent::Space(level));
         }
         changed.is_some()
@@ -145,7 +149,7 @@ impl Writer<'_> {
 }
 
 /// Logs which requests are rejected for lack of disk space, and what to do.
-fn log_space(folder: &Path, space: &SpaceMonitor) {
+fn log_disk_space_level(folder: &Path, space: &SpaceMonitor) {
     let (folder, free_bytes, needed_bytes) =
         (folder.display(), space.free_bytes(), space.required_free_bytes());
     match space.level() {

@@ -86,11 +86,11 @@ pub(crate) struct Node {
     pub(crate) snapshots: Snapshots,
     pub(crate) recovered: raft::RecoveredState,
     pub(crate) identity: raft::Identity,
-    pub(crate) findings: Vec<storage::Finding>,
+    pub(crate) findings: Vec<storage::RecoveryFinding>,
     pub(crate) last: LogBase,
     pub(crate) hard_state: HardState,
     token: u64,
-    is_ample: Arc<AtomicBool>,
+    has_space: Arc<AtomicBool>,
 }
 
 impl Node {
@@ -101,8 +101,8 @@ impl Node {
             checksum: opened.recovered.last_checksum,
         };
         let hard_state = opened.recovered.hard_state;
-        let is_ample = Arc::new(AtomicBool::new(true));
-        let reported = Arc::clone(&is_ample);
+        let has_space = Arc::new(AtomicBool::new(true));
+        let reported = Arc::clone(&has_space);
         let handle = opened.writer.start(move |completion| {
             if let WriterEvent::Space(space) = completion {
                 reported.store(space == raft::DiskSpaceLevel::Ample, Ordering::SeqCst);
@@ -121,13 +121,13 @@ impl Node {
             last,
             hard_state,
             token: 0,
-            is_ample,
+            has_space,
         }
     }
 
     /// Returns whether there is enough free space for writes to be accepted.
     pub(crate) fn has_enough_space(&self) -> bool {
-        self.is_ample.load(Ordering::SeqCst)
+        self.has_space.load(Ordering::SeqCst)
     }
 
     pub(crate) fn open(dir: &Path) -> Node {
@@ -138,7 +138,7 @@ impl Node {
         Node::start(open_with_faults(dir, faults).unwrap_or_else(|error| panic!("does not open: {error}")))
     }
 
-    /// The next entries after the end of the log.
+    /// Creates entries that continue the log.
     pub(crate) fn next_entries(&mut self, term: u64, payloads: &[&[u8]]) -> Vec<Entry> {
         payloads
             .iter()
@@ -151,7 +151,7 @@ impl Node {
             term: Term(term),
             index: self.last.id.index.next(),
         };
-        let entry = Entry::seal(id, kind, Bytes::copy_from_slice(payload), self.last.checksum);
+        let entry = Entry::with_checksum(id, kind, Bytes::copy_from_slice(payload), self.last.checksum);
         self.last = LogBase {
             id,
             checksum: entry.checksum,
@@ -173,8 +173,8 @@ impl Node {
         token
     }
 
-    /// Waits until `token` is completed; `Err` when the writer failed first.
-    pub(crate) fn wait(&self, token: Token) -> Result<(), String> {
+    /// Waits until the log write `token` is durable; `Err` when the writer failed first.
+    pub(crate) fn wait_until_persisted(&self, token: Token) -> Result<(), String> {
         loop {
             match self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer") {
                 WriterEvent::Persisted { token: done, .. } if done >= token => return Ok(()),
@@ -186,7 +186,7 @@ impl Node {
         }
     }
 
-    /// Waits for a completion for which `wanted` returns `Some`.
+    /// Waits for a log writer event for which `wanted` returns `Some`.
     pub(crate) fn wait_for_completion<T>(&self, wanted: impl Fn(WriterEvent) -> Option<T>) -> T {
         loop {
             let completion = self.completions.recv_timeout(WAIT_TIMEOUT).expect("an answer");
@@ -198,7 +198,7 @@ impl Node {
 
     pub(crate) fn persist(&mut self, persist: Persist) -> Result<(), String> {
         let token = self.submit(persist);
-        self.wait(token)
+        self.wait_until_persisted(token)
     }
 
     /// Appends commands of `term` and waits for them.
@@ -257,7 +257,7 @@ impl Node {
     }
 
     /// Like `apply_through_index`, but writes through fjall's journal, like the versions without a write buffer.
-    pub(crate) fn apply_journaled_through_index(&self, index: u64) {
+    pub(crate) fn apply_via_fjall_journal(&self, index: u64) {
         let (batch, point) = self.build_apply_batch(index);
         batch.commit_journaled(point).expect("applied");
     }
@@ -319,7 +319,7 @@ pub(crate) fn copy_directory(from: &Path, to: &Path) {
     }
 }
 
-/// The content without its trailing hole, and the full length.
+/// Reads a sparse file. Returns its content without the trailing hole, and its full length.
 pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
     use std::os::unix::fs::FileExt;
     let file = std::fs::File::open(path)?;
@@ -333,7 +333,7 @@ pub(crate) fn read_sparse(path: &Path) -> std::io::Result<(Vec<u8>, u64)> {
     Ok((bytes, length))
 }
 
-/// The content without its trailing zeros.
+/// Reads a file without its trailing zeros.
 pub(crate) fn read_without_trailing_zeros(path: &Path) -> Vec<u8> {
     let (mut bytes, _) = read_sparse(path).expect("readable");
     let end = bytes
@@ -361,7 +361,7 @@ pub(crate) fn write_sparse(path: &Path, bytes: &[u8], length: u64) {
         .expect("sized");
 }
 
-/// The newest journal in a database directory.
+/// The newest fjall journal file in a database directory.
 pub(crate) fn newest_journal(database: &Path) -> std::path::PathBuf {
     let mut journals: Vec<(u64, std::path::PathBuf)> = std::fs::read_dir(database)
         .expect("readable")

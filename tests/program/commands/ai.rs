@@ -15,7 +15,7 @@ fn put_prompt(dir: &Path, text: &str, more: &[&str]) -> String {
 }
 
 fn push_skill(dir: &Path, text: &str, more: &[&str]) -> String {
-    fs::create_dir_all(dir.join("tidy")).expect("a folder");
+    fs::create_dir_all(dir.join("tidy")).expect("a directory");
     let main = format!("---\nname: tidy\ndescription: Tidies\n---\n{text}\n");
     fs::write(dir.join("tidy/SKILL.md"), main).expect("a file");
     run(dir, &[&["skill", "push", "tidy"], more].concat())
@@ -26,8 +26,8 @@ fn run_json(dir: &Path, arguments: &[&str]) -> Value {
 }
 
 fn send_request(node: &Node, verb: &str, target: &str) -> Value {
-    let answer = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
-    let mut body: Value = serde_json::from_str(&answer.body).expect("JSON");
+    let response = node.send_request(verb, &format!("/nacos/v3/admin/ai{target}"));
+    let mut body: Value = serde_json::from_str(&response.body).expect("JSON");
     assert_eq!(body["code"], 0, "{target}: {body}");
     body["data"].take()
 }
@@ -56,7 +56,7 @@ fn create_sample_resources(dir: &Path, node: &Node) {
 }
 
 /// Returns the state created by [`create_sample_resources`] that must be preserved when prompts and skills are copied.
-fn preserved_state(node: &Node) -> Value {
+fn prompt_and_skill_state(node: &Node) -> Value {
     let prompt = send_request(
         node,
         "GET",
@@ -129,7 +129,7 @@ fn import_and_export_include_prompts_and_skills() {
         };
         assert_eq!(copy_with(&["--dry-run"])["counts"]["created"], 7, "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["created"], 7, "{command:?}");
-        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
+        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
         assert_eq!(copy_with(&[])["counts"]["equal"], 7, "{command:?}");
         send_request(
             copy,
@@ -142,7 +142,7 @@ fn import_and_export_include_prompts_and_skills() {
             1,
             "{command:?}"
         );
-        assert_eq!(preserved_state(copy), preserved_state(&node), "{command:?}");
+        assert_eq!(prompt_and_skill_state(copy), prompt_and_skill_state(&node), "{command:?}");
     }
     let output = run(dir, &["export", "r-nacos", "all.data"]);
     assert!(
@@ -160,8 +160,8 @@ fn import_and_export_include_prompts_and_skills() {
 }
 
 #[test]
-fn second_site_gets_published_versions() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+fn replica_cluster_gets_published_versions() {
+    let dir = tempfile::TempDir::new().expect("a directory");
     let (node, _) = super::start_node_with_grpc(dir.path(), "RNACOS_INIT_ADMIN_PASSWORD=long-enough-1\n");
     run(dir.path(), &["health", "--wait", "30"]);
     run(dir.path(), &["namespace", "add", "test"]);
@@ -217,7 +217,7 @@ fn promote_publishes_latest_versions_once() {
     assert_eq!(run(dir, &["prompt", "get", "greeting", "-n", "prod"]), "two");
     assert!(run(dir, &["namespace", "ls"]).contains("prod"));
     assert!(!run(dir, &promote).contains("greeting"));
-    // The target is ahead, so the version gets the target's next number.
+    // The target namespace has a newer version, so the promoted version gets the next number there.
     push_skill(dir, "A hotfix.", &["-n", "prod"]);
     assert!(run(dir, &promote).contains("~ skill tidy"));
     assert!(run(dir, &["skill", "ls", "-n", "prod"]).contains("0.0.4"));
@@ -286,7 +286,7 @@ fn copied_mcp_server_refers_to_services_of_target_namespace() {
             stock["remoteServerConfig"]["serviceRef"]["namespaceId"],
             namespace
         );
-        // Gateways read the config.
+        // Gateways read the MCP server directly from its config.
         let data_id = format!("{}-1.0.0-mcp-server.json", stock["id"].as_str().expect("an id"));
         let stored = run_json(
             dir,

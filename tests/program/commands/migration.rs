@@ -14,7 +14,7 @@ const SAMPLES_ARCHIVE: &str = concat!(
     "/tests/fixtures/migration/samples.tar.gz"
 );
 
-fn unpack(archive: &Path, into: &Path) {
+fn unpack_fixture(archive: &Path, into: &Path) {
     let unpacked = Command::new("tar")
         .arg("-xzf")
         .arg(archive)
@@ -25,13 +25,13 @@ fn unpack(archive: &Path, into: &Path) {
 }
 
 /// Runs an import or export, and returns its report.
-fn run_for_report(dir: &Path, arguments: &[&str]) -> Value {
+fn run_and_parse_report(dir: &Path, arguments: &[&str]) -> Value {
     let output = try_run(dir, &[arguments, &["--json"]].concat());
     let reported = String::from_utf8_lossy(&output.stderr);
     serde_json::from_slice(&output.stdout).unwrap_or_else(|_| panic!("rnacos {arguments:?}: {reported}"))
 }
 
-/// The items with this outcome.
+/// Returns the items that an import or export report lists with this outcome.
 fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
     let items = report["items"].as_array().expect("items").iter();
     let items = items.filter(|item| item["outcome"] == outcome);
@@ -39,12 +39,12 @@ fn items_with_outcome<'a>(report: &'a Value, outcome: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn r_nacos_transfer_file_is_imported_completely() {
+fn r_nacos_export_file_is_imported_completely() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack(Path::new(SAMPLES_ARCHIVE), dir);
+    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
     let import = ["import", "r-nacos", "rnacos-transfer.data"];
-    let planned = run_for_report(dir, &[&import[..], &["--dry-run"]].concat());
+    let planned = run_and_parse_report(dir, &[&import[..], &["--dry-run"]].concat());
     assert_eq!(planned["dryRun"], true);
     assert_eq!(
         run(dir, &["config", "ls", "--json"]).trim(),
@@ -52,19 +52,19 @@ fn r_nacos_transfer_file_is_imported_completely() {
         "a dry run writes"
     );
 
-    let done = run_for_report(dir, &import);
-    // No Nacos client could request this name.
-    let refused = "public/DEFAULT_GROUP/中文.yaml";
+    let done = run_and_parse_report(dir, &import);
+    // This Data ID is rejected, because no Nacos client could request it.
+    let rejected = "public/DEFAULT_GROUP/中文.yaml";
     assert_eq!(
         items_with_outcome(&done, "refused"),
-        [format!("config {refused}")],
+        [format!("config {rejected}")],
         "{done:#}"
     );
     assert_eq!(
         items_with_outcome(&planned, "created"),
         items_with_outcome(&done, "created")
     );
-    assert_eq!(done["differing"], serde_json::json!([refused]));
+    assert_eq!(done["differing"], serde_json::json!([rejected]));
     for item in [
         "namespace team-a",
         "config public/DEFAULT_GROUP/application.properties",
@@ -93,7 +93,7 @@ fn r_nacos_transfer_file_is_imported_completely() {
     let history: Value = serde_json::from_str(&node.send_request("GET", history).body).expect("JSON");
     assert_eq!(history["totalCount"], 3, "two versions of before, and the import");
 
-    let again = run_for_report(dir, &import);
+    let again = run_and_parse_report(dir, &import);
     assert_eq!(
         items_with_outcome(&again, "equal").len(),
         items_with_outcome(&done, "created").len(),
@@ -102,26 +102,25 @@ fn r_nacos_transfer_file_is_imported_completely() {
     let changed = "/nacos/v1/cs/configs?dataId=application.properties&group=DEFAULT_GROUP&content=mine";
     assert_eq!(node.send_request("POST", changed).body, "true");
     let kept = ["config public/DEFAULT_GROUP/application.properties"];
-    assert_eq!(items_with_outcome(&run_for_report(dir, &import), "kept"), kept);
-    // Only the local side has changed since the import, so this is a conflict only if the sync base (the state at the
-    // last import) is ignored.
+    assert_eq!(items_with_outcome(&run_and_parse_report(dir, &import), "kept"), kept);
+    // Only the local side has changed since the import, so this is a conflict only if the last-synced state is ignored.
     let import = [&import[..], &["--ignore-base"]].concat();
-    let aborted = run_for_report(dir, &[&import[..], &["--policy", "abort"]].concat());
+    let aborted = run_and_parse_report(dir, &[&import[..], &["--policy", "abort"]].concat());
     assert_eq!(
         (items_with_outcome(&aborted, "kept"), &aborted["dryRun"]),
         (kept.to_vec(), &Value::Bool(true))
     );
-    let overwritten = run_for_report(dir, &[&import[..], &["--policy", "overwrite"]].concat());
+    let overwritten = run_and_parse_report(dir, &[&import[..], &["--policy", "overwrite"]].concat());
     assert_eq!(items_with_outcome(&overwritten, "changed"), kept);
     node.stop();
 }
 
 #[test]
-fn exported_transfer_file_has_everything_r_nacos_supports() {
+fn export_in_r_nacos_format_has_all_supported_data() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
-    unpack(Path::new(SAMPLES_ARCHIVE), dir);
-    run_for_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
+    unpack_fixture(Path::new(SAMPLES_ARCHIVE), dir);
+    run_and_parse_report(dir, &["import", "r-nacos", "rnacos-transfer.data"]);
     // An item that r-nacos cannot store.
     run(dir, &["role", "add", "auditor", "ci_bot"]);
     run(
@@ -129,7 +128,7 @@ fn exported_transfer_file_has_everything_r_nacos_supports() {
         &["permission", "grant", "auditor", "public:pay:config/*", "rw"],
     );
     let export = ["export", "r-nacos", "all.data"];
-    let done = run_for_report(dir, &export);
+    let done = run_and_parse_report(dir, &export);
     assert_eq!(
         items_with_outcome(&done, "refused"),
         Vec::<&str>::new(),
@@ -157,13 +156,13 @@ fn exported_transfer_file_has_everything_r_nacos_supports() {
 
     let (other, second) = start_node_in_temp_dir();
     fs::copy(dir.join("all.data"), other.path().join("all.data")).expect("a file");
-    let arrived = run_for_report(other.path(), &["import", "r-nacos", "all.data"]);
+    let arrived = run_and_parse_report(other.path(), &["import", "r-nacos", "all.data"]);
     assert_eq!(arrived["differing"], serde_json::json!([]));
     assert_eq!(names(&arrived), names(&done), "{arrived:#}");
     let history = |dir: &Path| -> Vec<Value> {
         let shown = run(dir, &["config", "history", "application.properties", "--json"]);
         let rows: Vec<Value> = serde_json::from_str(&shown).expect("JSON");
-        // The first row is the import.
+        // Skip the first row, which the import created.
         let rows = rows.iter().skip(1);
         rows.map(|row| serde_json::json!([row["operation"], row["at"], row["user"]]))
             .collect()
@@ -181,7 +180,7 @@ fn zip_export_and_import_round_trip() {
     fs::write(dir.join("a.yaml"), "a: 1\n").expect("a file");
     run(dir, &["config", "put", "a.yaml", "a.yaml", "-g", "g"]);
     run(dir, &["export", "zip", "all.zip"]);
-    let done = run_for_report(dir, &["import", "zip", "all.zip", "-n", "dev"]);
+    let done = run_and_parse_report(dir, &["import", "zip", "all.zip", "-n", "dev"]);
     assert_eq!(
         items_with_outcome(&done, "created"),
         ["config dev/g/a.yaml", "namespace dev"]
@@ -204,7 +203,7 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
     let (dir, node) = start_node_in_temp_dir();
     let dir = dir.path();
     let list = "metadata:\n- dataId: here\n  group: g\n- dataId: gone\n  group: g\n";
-    for (files, why) in [
+    for (files, reason) in [
         (
             [(".metadata.yml", list), ("g/here", "a")],
             "missing from the archive",
@@ -220,7 +219,10 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
         zip.finish().expect("a zip file");
         let done = try_run(dir, &["import", "zip", "some.zip"]);
         let printed = String::from_utf8_lossy(&done.stdout);
-        assert!(done.status.code() == Some(1) && printed.contains(why), "{done:?}");
+        assert!(
+            done.status.code() == Some(1) && printed.contains(reason),
+            "{done:?}"
+        );
     }
     assert_eq!(run(dir, &["config", "get", "here", "-g", "g"]), "a");
     node.stop();
@@ -228,8 +230,8 @@ fn import_fails_for_missing_or_non_utf8_listed_config() {
 
 #[cfg(not(feature = "mysql"))]
 #[test]
-fn build_without_mysql_explains_how_to_get_it() {
-    let dir = tempfile::TempDir::new().expect("a folder");
+fn mysql_import_without_feature_explains_how_to_enable_it() {
+    let dir = tempfile::TempDir::new().expect("a directory");
     fs::write(dir.path().join("env"), "").expect("a file");
     let output = try_run(dir.path(), &["import", "mysql", "mysql://127.0.0.1/nacos"]);
     assert!(!output.status.success(), "{output:?}");

@@ -1,4 +1,4 @@
-//! Runs the cases with one version of the program, and reduces each result to what scripts rely on.
+//! Runs the CLI compatibility cases with one `rnacos` binary, and reduces each result to what scripts rely on.
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
@@ -15,7 +15,7 @@ use support::wait::wait_until_blocking;
 pub(super) const CASES: &str = include_str!("cases.txt");
 const PASSWORD: &str = "correct-horse-9";
 
-/// The files that the cases refer to.
+/// Input files used by the CLI test cases, as name and content.
 const FILES: [(&str, &str); 7] = [
     ("one", "value: 1\n"),
     ("two", "value: 2\n"),
@@ -97,7 +97,7 @@ impl<'a> ServerFixture<'a> {
         )
     }
 
-    fn ids(&self, line: &str) -> Vec<u64> {
+    fn listed_ids(&self, line: &str) -> Vec<u64> {
         let rows: Vec<Value> = serde_json::from_slice(&self.run(line).stdout).expect("a list");
         let id = |row: &Value| row["id"].as_u64().or_else(|| row["id"].as_str()?.parse().ok());
         rows.iter().filter_map(id).collect()
@@ -107,11 +107,11 @@ impl<'a> ServerFixture<'a> {
     fn expand_case(&self, case: &str, other: &ServerFixture<'_>) -> String {
         let mut line = case.split(" -- ").next().unwrap_or_default().to_owned();
         if line.contains("$PROPOSAL") {
-            let newest = self.ids("config proposals --json").into_iter().max();
+            let newest = self.listed_ids("config proposals --json").into_iter().max();
             line = line.replace("$PROPOSAL", &newest.expect("a proposal").to_string());
         }
         if line.contains("$VERSION") {
-            let oldest = self.ids("config history a.yaml -n prod --json").into_iter().min();
+            let oldest = self.listed_ids("config history a.yaml -n prod --json").into_iter().min();
             line = line.replace("$VERSION", &oldest.expect("a version").to_string());
         }
         line.replace("$OTHER", &format!("http://{}", other.node.http_address()))
@@ -134,7 +134,7 @@ pub(super) fn run_cases(program: &Path, json: bool) -> String {
         let done = site.run(&format!("{line}{flag}{input}"));
         let code = done.status.code().expect("an exit code");
         if json && code == 2 {
-            // Version 0.4 rejects the flag for some commands, and later cases depend on their effect.
+            // Version 0.4 rejects `--json` for some commands, and later cases depend on their effect.
             site.run(&format!("{line}{input}"));
         }
         format!(
@@ -162,7 +162,7 @@ fn output_shape(printed: &str) -> String {
         && !document.is_number()
     {
         let mut fields = BTreeSet::new();
-        add_fields("", &document, &mut fields);
+        collect_json_fields("", &document, &mut fields);
         return format!("json {}", Vec::from_iter(fields).join(" "));
     }
     match first {
@@ -176,20 +176,20 @@ fn output_shape(printed: &str) -> String {
     }
 }
 
-fn add_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
+fn collect_json_fields(path: &str, value: &Value, fields: &mut BTreeSet<String>) {
     let kind = match value {
         Value::Object(object) => {
             return object
                 .iter()
-                .for_each(|(name, value)| add_fields(&format!("{path}.{name}"), value, fields));
+                .for_each(|(name, value)| collect_json_fields(&format!("{path}.{name}"), value, fields));
         }
         Value::Array(items) => {
             items
                 .iter()
-                .for_each(|item| add_fields(&format!("{path}[]"), item, fields));
+                .for_each(|item| collect_json_fields(&format!("{path}[]"), item, fields));
             "list"
         }
-        // Many values are null until something has happened, such as the first comparison of `follow`.
+        // Many values are null until something has happened, such as the first pass of a registry sync.
         Value::Null | Value::Number(_) => "number-or-null",
         Value::Bool(_) => "bool",
         Value::String(_) => "string",

@@ -9,12 +9,13 @@ use std::sync::LazyLock;
 
 use regex::Regex;
 
-use super::pages::{anchors, checksum, headings, pages, read, root, task_pages};
+use super::pages::{anchors, checksum, headings, markdown_pages, read, repository_root, guide_and_operations_pages};
 
-/// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages need one.
+/// Returns each Chinese page with its source. The index, the tutorial, and all guides and operations pages
+/// must be translated.
 fn translations() -> Vec<(String, String)> {
     let sources = ["docs/README.md", "docs/getting-started.md"].map(str::to_owned);
-    let sources = sources.into_iter().chain(task_pages());
+    let sources = sources.into_iter().chain(guide_and_operations_pages());
     let mut all = vec![("README.zh.md".to_owned(), "README.md".to_owned())];
     all.extend(sources.map(|source| (source.replacen("docs/", "docs/zh/", 1), source)));
     all
@@ -27,8 +28,8 @@ const OUTDATED_NOTICE: &str = "> 本节的英文原文已更新，请以英文�
 fn chinese_pages_match_sources() {
     let mut wrong = Vec::new();
     for (page, source) in translations() {
-        // Without the page, each section is reported as missing, with its marker.
-        let chinese = if root().join(&page).exists() {
+        // If the Chinese page does not exist, every section is reported as untranslated.
+        let chinese = if repository_root().join(&page).exists() {
             read(&page)
         } else {
             String::new()
@@ -49,7 +50,7 @@ fn chinese_pages_match_sources() {
 #[test]
 fn each_chinese_page_links_to_source() {
     let translations = translations();
-    for page in pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
+    for page in markdown_pages().into_keys().filter(|page| page.starts_with("docs/zh")) {
         assert!(
             translations.iter().any(|(known, _)| page == Path::new(known)),
             "{} has no English source",
@@ -82,8 +83,8 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
     static SOURCE_MARKER_REGEX: LazyLock<Regex> =
         LazyLock::new(|| compile_regex(r"(?m)^<!-- source: (\S+)#(\S+) (\S+) -->$"));
     let mut wrong = Vec::new();
-    let mut untranslated = sections(english);
-    for section in sections(chinese) {
+    let mut untranslated = split_sections(english);
+    for section in split_sections(chinese) {
         let place = format!("{page}:{}", section.line);
         let mark = SOURCE_MARKER_REGEX
             .captures(&section.text)
@@ -113,7 +114,7 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
                  3. Replace its mark with: {wanted}"
             ));
         }
-        let differences = differences(&original.text, &section.text.replace(mark, ""));
+        let differences = token_differences(&original.text, &section.text.replace(mark, ""));
         if !differences.is_empty() {
             wrong.push(format!(
                 "{place}: make these the same as at {origin}:{differences}"
@@ -132,7 +133,7 @@ fn find_translation_problems((page, chinese): (&str, &str), (source, english): (
 }
 
 /// Splits a page into sections. Text before the first heading is ignored.
-fn sections(page: &str) -> Vec<Section> {
+fn split_sections(page: &str) -> Vec<Section> {
     let mut names = anchors(&page.split("```").step_by(2).collect::<String>()).into_iter();
     let mut sections: Vec<Section> = Vec::new();
     let mut is_code = false;
@@ -152,14 +153,14 @@ fn sections(page: &str) -> Vec<Section> {
     sections
 }
 
-/// Builds the source marker of a section. Rewrapping a paragraph does not change the checksum.
+/// Builds the marker with the checksum of an English section. Rewrapping a paragraph does not change the checksum.
 fn source_marker(source: &str, section: &Section) -> String {
     let checksum = checksum(&join_lines(&section.text));
     format!("<!-- source: {source}#{} {checksum} -->", section.anchor)
 }
 
 /// Returns one line for each token (code, setting or number) that occurs a different number of times in the two texts.
-fn differences(english: &str, chinese: &str) -> String {
+fn token_differences(english: &str, chinese: &str) -> String {
     let mut counts: BTreeMap<String, [usize; 2]> = BTreeMap::new();
     for (side, text) in [english, chinese].into_iter().enumerate() {
         for fact in preserved_tokens(text) {
@@ -211,7 +212,7 @@ fn compile_regex(text: &str) -> Regex {
 fn each_kind_of_difference_is_detected() {
     let english =
         "# Start\nWait 30 s for\n`rnacos health`, or set RNACOS_A.\n```sh\n# First\nrun 1  # once\n```\n";
-    let mark = source_marker("en.md", &sections(english)[0]);
+    let mark = source_marker("en.md", &split_sections(english)[0]);
     let chinese = format!(
         "# 启动\n{mark}\n用 `rnacos health` 等 30 秒，或设置 RNACOS_A。\n```sh\n# 首先\nrun 1  # 一次\n```\n"
     );

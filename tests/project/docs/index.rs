@@ -4,7 +4,7 @@ use std::path::Path;
 
 use regex::Regex;
 
-use super::pages::{pages, read, task_pages, write};
+use super::pages::{markdown_pages, read, guide_and_operations_pages, write};
 
 const SUMMARY: &str = "docs/SUMMARY.md";
 
@@ -15,7 +15,7 @@ const WORDS_MAX: usize = 1_500;
 const MEDIAN_WORDS_LIMIT: usize = 700;
 
 /// Builds the site's table of contents from the headings and list items of the indexes.
-fn summary() -> String {
+fn build_table_of_contents() -> String {
     let item = Regex::new(r"^- \[([^\]]+)\]\(([\w/-]+\.md)\)").expect("a pattern");
     let mut lines = vec![
         "<!-- Generated from the indexes: REWRITE=1 cargo test --workspace --test project docs -->"
@@ -41,18 +41,18 @@ fn summary() -> String {
 #[test]
 fn site_summary_matches_indexes() {
     if std::env::var_os("REWRITE").is_some() {
-        write(SUMMARY, &summary());
+        write(SUMMARY, &build_table_of_contents());
     }
     assert!(
-        read(SUMMARY) == summary(),
+        read(SUMMARY) == build_table_of_contents(),
         "{SUMMARY} is not up to date: REWRITE=1 cargo test --workspace --test project docs"
     );
 }
 
 #[test]
 fn every_page_is_in_its_index_once() {
-    let summary = summary();
-    for page in pages().into_keys().filter(|page| page != Path::new(SUMMARY)) {
+    let summary = build_table_of_contents();
+    for page in markdown_pages().into_keys().filter(|page| page != Path::new(SUMMARY)) {
         if let Ok(page) = page.strip_prefix("docs") {
             let count = summary.matches(&format!("]({})", page.display())).count();
             assert_eq!(count, 1, "list {} once in its index", page.display());
@@ -63,7 +63,7 @@ fn every_page_is_in_its_index_once() {
 /// The site contains only `docs`, so a link to any other file would be broken there.
 #[test]
 fn links_stay_inside_manual() {
-    for (page, text) in pages().iter().filter(|(page, _)| page.starts_with("docs")) {
+    for (page, text) in markdown_pages().iter().filter(|(page, _)| page.starts_with("docs")) {
         let to_root = format!("]({}", "../".repeat(page.components().count() - 1));
         assert!(
             !text.contains(&to_root),
@@ -76,7 +76,7 @@ fn links_stay_inside_manual() {
 #[test]
 fn guides_and_operations_pages_are_short() {
     let mut lengths = Vec::new();
-    for page in task_pages() {
+    for page in guide_and_operations_pages() {
         let words = read(&page).split_whitespace().count();
         assert!(words <= WORDS_MAX, "{page} has {words} words; split it by task");
         lengths.push(words);

@@ -8,23 +8,23 @@ use schemars::SchemaGenerator;
 use schemars::generate::SchemaSettings;
 use serde_json::{Map, Value, json};
 
-use super::described::parameters;
+use super::operations::parameters;
 
 const COMPONENTS: &str = "#/components/schemas/";
 
-/// The schemas of all types in requests and responses. A type can have two, because a field with a default is optional
-/// in a request but always present in a response.
+/// The schemas of all types in requests and responses. A type can have two schemas, because a field with a
+/// default is optional in a request but always present in a response.
 pub(super) struct Schemas {
     components: BTreeMap<String, Value>,
-    requests: Direction,
-    responses: Direction,
+    requests: SchemaSet,
+    responses: SchemaSet,
 }
 
-/// The types in requests, or those in responses.
-struct Direction {
-    /// Knows all of these types.
+/// The schemas of either all request types or all response types.
+struct SchemaSet {
+    /// Generator that holds the definitions of all types in this set.
     generator: SchemaGenerator,
-    /// The component for each definition of the generator.
+    /// OpenAPI component name for each of the generator's definitions.
     names: BTreeMap<String, String>,
 }
 
@@ -34,13 +34,13 @@ impl Schemas {
             Response::Json(schema) | Response::JsonLines(schema) => Some(schema),
             Response::Media(_) | Response::Redirect => None,
         });
-        let responses = Direction::new(SchemaSettings::draft2020_12().for_serialize(), responses);
+        let responses = SchemaSet::new(SchemaSettings::draft2020_12().for_serialize(), responses);
         let requests = table::operations().flat_map(|own| {
             parameters(own)
                 .map(|it| it.schema)
                 .chain(own.body.iter().copied())
         });
-        let mut requests = Direction::new(SchemaSettings::draft2020_12().for_deserialize(), requests);
+        let mut requests = SchemaSet::new(SchemaSettings::draft2020_12().for_deserialize(), requests);
         let mut components: BTreeMap<_, _> = responses.components().collect();
         components.insert(
             "ErrorResponse".to_owned(),
@@ -74,17 +74,17 @@ impl Schemas {
             .filter(move |(name, _)| text.contains(&format!("{COMPONENTS}{name}\"")))
     }
 
-    pub(super) fn of_request(&self, schema: SchemaFn) -> Value {
+    pub(super) fn request_schema(&self, schema: SchemaFn) -> Value {
         self.requests.schema(schema)
     }
 
-    pub(super) fn of_response(&self, schema: SchemaFn) -> Value {
+    pub(super) fn response_schema(&self, schema: SchemaFn) -> Value {
         self.responses.schema(schema)
     }
 }
 
-impl Direction {
-    fn new(settings: SchemaSettings, roots: impl Iterator<Item = SchemaFn>) -> Direction {
+impl SchemaSet {
+    fn new(settings: SchemaSettings, roots: impl Iterator<Item = SchemaFn>) -> SchemaSet {
         let mut generator = settings.into_generator();
         for root in roots {
             root(&mut generator);
@@ -92,7 +92,7 @@ impl Direction {
         let mut names = BTreeMap::new();
         for definition in generator.definitions().keys() {
             let name = definition.replace("Array_of_", "").replace("Json", "");
-            // schemars numbers types that have the same name.
+            // schemars appends a number to duplicate type names.
             let is_unique =
                 !name.ends_with(|c: char| c.is_ascii_digit()) && !names.values().any(|it| *it == name);
             assert!(
@@ -101,30 +101,31 @@ impl Direction {
             );
             names.insert(definition.clone(), name);
         }
-        Direction { generator, names }
+        SchemaSet { generator, names }
     }
 
     fn components(&self) -> impl Iterator<Item = (String, Value)> {
         let definitions = self.generator.definitions().iter();
         definitions
-            .map(|(definition, schema)| (self.names[definition].clone(), self.simplified(schema.clone())))
+            .map(|(definition, schema)| (self.names[definition].clone(), self.simplify(schema.clone())))
     }
 
     fn schema(&self, schema: SchemaFn) -> Value {
-        let mut schema = self.simplified(schema(&mut self.generator.clone()).into());
-        // The envelope would repeat its descriptions in every operation.
+        let mut schema = self.simplify(schema(&mut self.generator.clone()).into());
+        // Drop the descriptions of the response envelope, which would be repeated in every operation.
         if schema["properties"].get("code").is_some() {
-            visit(&mut schema, &mut |part| drop(part.remove("description")));
+            visit_schemas(&mut schema, &mut |part| drop(part.remove("description")));
         }
         schema
     }
 
-    fn simplified(&self, mut schema: Value) -> Value {
-        visit(&mut schema, &mut |part| {
+    fn simplify(&self, mut schema: Value) -> Value {
+        visit_schemas(&mut schema, &mut |part| {
             self.inline_tagged_variant(part);
-            merge_flattened(part);
-            merge_constants(part);
-            // Generated clients would send defaults, and so override those of a newer server.
+            merge_flattened_enum(part);
+            merge_consts_into_enum(part);
+            // Remove defaults: generated clients would send them, and override the defaults of a newer
+            // server.
             part.remove("default");
             if let Some(Value::String(text)) = part.get_mut("description") {
                 *text = text
@@ -181,7 +182,7 @@ fn extract_variants(components: &mut BTreeMap<String, Value>) {
 }
 
 /// Moves the fields of a struct into each variant of its flattened enum. Generators support either fields or variants.
-fn merge_flattened(part: &mut Map<String, Value>) {
+fn merge_flattened_enum(part: &mut Map<String, Value>) {
     if part.contains_key("properties") && part.contains_key("oneOf") {
         let shared = json!({"properties": part.remove("properties"), "required": part.remove("required")});
         part.remove("type");
@@ -207,7 +208,7 @@ fn add_fields(target: &mut Map<String, Value>, source: &Value) {
 }
 
 /// Turns the alternatives of an enum with documented variants into a plain `enum`.
-fn merge_constants(part: &mut Map<String, Value>) {
+fn merge_consts_into_enum(part: &mut Map<String, Value>) {
     let Some(Value::Array(variants)) = part.get("oneOf") else {
         return;
     };
@@ -244,18 +245,18 @@ fn merge_constants(part: &mut Map<String, Value>) {
 }
 
 /// Calls `change` for a schema, and then for each schema in it.
-pub(super) fn visit(schema: &mut Value, change: &mut impl FnMut(&mut Map<String, Value>)) {
+pub(super) fn visit_schemas(schema: &mut Value, change: &mut impl FnMut(&mut Map<String, Value>)) {
     let Value::Object(part) = schema else { return };
     change(part);
     for (keyword, value) in part {
         match (keyword.as_str(), value) {
             ("properties" | "patternProperties", Value::Object(all)) => {
-                all.values_mut().for_each(|it| visit(it, change))
+                all.values_mut().for_each(|it| visit_schemas(it, change))
             }
             ("oneOf" | "anyOf" | "allOf" | "prefixItems", Value::Array(all)) => {
-                all.iter_mut().for_each(|it| visit(it, change))
+                all.iter_mut().for_each(|it| visit_schemas(it, change))
             }
-            ("items" | "additionalProperties" | "contentSchema", one) => visit(one, change),
+            ("items" | "additionalProperties" | "contentSchema", one) => visit_schemas(one, change),
             _ => {}
         }
     }

@@ -1,8 +1,8 @@
-//! Sizes of the structs in `src/service`.
+//! Limits the number of fields and public methods of the types in `src/service`.
 
 use std::collections::BTreeMap;
 
-use super::{is_test, read, rust_files};
+use super::{is_test_file, read, rust_files};
 
 /// Maximum number of fields of a struct with behaviour.
 const FIELDS_MAX: usize = 12;
@@ -57,20 +57,20 @@ fn types_have_few_public_methods() {
 }
 
 /// A `struct` or `impl` with braces at the top level of a file.
-struct Block {
+struct TypeBlock {
     file: String,
-    /// The first name after the keyword, without path and parameters.
+    /// Name of the type, without its path and generic parameters.
     name: String,
-    /// The lines inside, without the first level of indentation.
+    /// The lines of the block's body, without the first level of indentation.
     lines: Vec<String>,
 }
 
-/// All blocks with this keyword, except in tests. This relies on the formatting of rustfmt.
-fn find_blocks(keyword: &str) -> Vec<Block> {
+/// Finds all `struct` or `impl` blocks, except in tests. This relies on the formatting of rustfmt.
+fn find_blocks(keyword: &str) -> Vec<TypeBlock> {
     let mut found = Vec::new();
     for file in rust_files("src/service")
         .into_iter()
-        .filter(|file| !is_test(file))
+        .filter(|file| !is_test_file(file))
     {
         let text = read(&file);
         let mut lines = text.lines();
@@ -79,7 +79,7 @@ fn find_blocks(keyword: &str) -> Vec<Block> {
                 continue;
             };
             let inside = lines.by_ref().take_while(|line| *line != "}");
-            found.push(Block {
+            found.push(TypeBlock {
                 file: file.display().to_string(),
                 name: name.to_owned(),
                 lines: inside
@@ -92,7 +92,7 @@ fn find_blocks(keyword: &str) -> Vec<Block> {
     found
 }
 
-/// The name in the first line of a block; `None` for any other line.
+/// Parses the type name from the first line of a `struct` or `impl`; `None` for any other line.
 fn block_name<'a>(keyword: &str, line: &'a str) -> Option<&'a str> {
     let (before, rest) = line.split_once(keyword)?;
     let is_top =

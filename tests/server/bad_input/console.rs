@@ -1,13 +1,13 @@
 //! Invalid requests to the routes of the web console.
 
-use super::cases::{Case, RouteCases, case, string_of_length};
+use super::cases::{InvalidRequestCase, RouteCases, case, string_of_length};
 use super::v3::{
     invalid_config_name_cases, invalid_service_name_cases, missing_field_case, pagination_cases,
     unparsable_value_case,
 };
 
-/// Builds a case for a missing parameter.
-fn missing_param_case(name: &str) -> Case {
+/// Builds a test case for a missing parameter.
+fn missing_param_case(name: &str) -> InvalidRequestCase {
     case(
         "",
         400,
@@ -17,9 +17,9 @@ fn missing_param_case(name: &str) -> Case {
 
 pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     let mut rows = Vec::new();
-    let mut row = |verb, path, cases| {
+    let mut row = |method, path, cases| {
         rows.push(RouteCases {
-            verb,
+            method,
             path,
             reads: false,
             cases,
@@ -190,7 +190,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
     row(
         "POST",
         base,
-        vec![case("", 400, "invalid list of sync base entries")],
+        vec![case("", 400, "invalid list of last-synced state entries")],
     );
     row(
         "PUT",
@@ -217,12 +217,12 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         "/v3/admin/cs/config/listener/clients",
         invalid_config_name_cases(""),
     );
-    let rights = vec![
+    let permissions = vec![
         missing_param_case("configs"),
         case("configs=x", 400, "configs must be a JSON array"),
         case("configs=[]&namespaceId=t@t", 400, "illegal characters"),
     ];
-    row("POST", "/v3/admin/cs/config/rights", rights);
+    row("POST", "/v3/admin/cs/config/rights", permissions);
     row(
         "GET",
         "/v3/console/rnacos/configs/listeners",
@@ -286,7 +286,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         case("namespaceId=nosuch&colour=red", 404, "not exist"),
         case("colour=pink", 400, "expected red, orange"),
         case("allow=x", 400, "allow must be a JSON array"),
-        case("allow=%5B%22%22%5D", 400, "a key must be 1 to"),
+        case("allow=%5B%22%22%5D", 400, "config key must be 1 to"),
     ];
     row("PUT", "/v3/console/rnacos/namespaces", settings);
     let syntax = "/v3/console/rnacos/syntax";
@@ -308,7 +308,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
             vec![case(
                 "",
                 400,
-                "the request body must be a JSON object with changes",
+                "the request body must be a JSON object with a `changes` field",
             )],
         );
     }
@@ -320,7 +320,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         vec![case(
             "",
             400,
-            "the request body must be a JSON object with changes",
+            "the request body must be a JSON object with a `changes` field",
         )],
     );
     let decide = vec![
@@ -402,7 +402,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         ];
         row("POST", path, publish);
     }
-    for (verb, path) in [
+    for (method, path) in [
         ("GET", "/v3/console/rnacos/members"),
         ("GET", "/v3/console/rnacos/clients"),
         ("GET", "/v3/console/rnacos/clients/busiest"),
@@ -414,7 +414,7 @@ pub(crate) fn console_route_cases() -> Vec<RouteCases> {
         ("GET", "/v3/admin/core/plugin/list"),
         ("GET", "/v3/console/rnacos/backups"),
     ] {
-        row(verb, path, Vec::new());
+        row(method, path, Vec::new());
     }
     for path in ["/assets/{key}", "/rnacos/assets/{key}"] {
         row(

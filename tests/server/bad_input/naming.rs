@@ -1,9 +1,9 @@
 //! Invalid requests to the routes of the service registry.
 
-use super::cases::{Case, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
+use super::cases::{InvalidRequestCase, ILLEGAL_CHARACTERS_MESSAGE, RouteCases, case, string_of_length};
 
 /// Invalid service names, which every route rejects. `rest` has the other required parameters.
-fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
+fn invalid_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |name: &str| format!("{name}&{rest}");
     let too_long = |name: &str, max: usize| {
         format!("Param '{name}' is illegal, the param length should not exceed {max}.\r\n")
@@ -67,7 +67,7 @@ fn invalid_service_name_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn required_service_name_cases(rest: &str) -> Vec<Case> {
+fn required_service_name_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let text = "Param 'serviceName' is required.";
     let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, text));
@@ -76,7 +76,7 @@ fn required_service_name_cases(rest: &str) -> Vec<Case> {
 }
 
 /// Invalid instance addresses, which every route rejects.
-fn instance_address_cases(rest: &str) -> Vec<Case> {
+fn instance_address_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |place: &str| format!("serviceName=kept&{place}&{rest}");
     let port = "Param 'port' is illegal, the value should be between 0 and 65535.\r\n";
     vec![
@@ -109,7 +109,7 @@ fn instance_address_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn instance_cases(rest: &str) -> Vec<Case> {
+fn instance_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&ip=10.0.0.9&port=1&{output}&{rest}");
     let weights = "instance format invalid: The weights range from 0.0 to 10000.0";
     let times = "Instance 'heart beat interval' must less than";
@@ -136,7 +136,7 @@ fn instance_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn instance_list_cases() -> Vec<Case> {
+fn instance_list_cases() -> Vec<InvalidRequestCase> {
     vec![
         case("serviceName=kept&udpPort=x", 400, "For input string: \"x\""),
         case(
@@ -147,7 +147,7 @@ fn instance_list_cases() -> Vec<Case> {
     ]
 }
 
-fn heartbeat_cases() -> Vec<Case> {
+fn heartbeat_cases() -> Vec<InvalidRequestCase> {
     let with = |beat: &str| format!("serviceName=kept&beat={beat}");
     vec![
         case("serviceName=kept", 400, "Param 'ip' is required."),
@@ -172,7 +172,7 @@ fn heartbeat_cases() -> Vec<Case> {
     ]
 }
 
-fn missing_service_param_cases(rest: &str) -> Vec<Case> {
+fn missing_service_param_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let mut cases = invalid_service_name_cases(rest);
     cases.push(case(rest, 400, "Parameter 'serviceName' is missing"));
     cases.push(case(
@@ -183,7 +183,7 @@ fn missing_service_param_cases(rest: &str) -> Vec<Case> {
     cases
 }
 
-fn service_settings_cases(rest: &str) -> Vec<Case> {
+fn service_settings_cases(rest: &str) -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&{output}&{rest}");
     let selector = "not match any type of selector!";
     vec![
@@ -203,7 +203,7 @@ fn service_settings_cases(rest: &str) -> Vec<Case> {
     ]
 }
 
-fn cluster_cases() -> Vec<Case> {
+fn cluster_cases() -> Vec<InvalidRequestCase> {
     let all = [
         ("serviceName", "kept"),
         ("clusterName", "c"),
@@ -250,7 +250,7 @@ fn cluster_cases() -> Vec<Case> {
     cases
 }
 
-fn batch_metadata_cases() -> Vec<Case> {
+fn batch_metadata_cases() -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&metadata=a=b&{output}");
     let instances = "instances must be a JSON array of instances";
     vec![
@@ -268,7 +268,7 @@ fn batch_metadata_cases() -> Vec<Case> {
     ]
 }
 
-fn instance_patch_cases() -> Vec<Case> {
+fn instance_patch_cases() -> Vec<InvalidRequestCase> {
     let with = |output: &str| format!("serviceName=kept&ip=10.0.0.1&port=80&{output}");
     vec![
         case(with("weight=x"), 400, "For input string: \"x\""),
@@ -282,7 +282,7 @@ fn instance_patch_cases() -> Vec<Case> {
     ]
 }
 
-fn health_update_cases() -> Vec<Case> {
+fn health_update_cases() -> Vec<InvalidRequestCase> {
     let place = "serviceName=kept&ip=10.0.0.1&port=80";
     let working = "health check is still working, service: DEFAULT_GROUP@@kept, cluster: DEFAULT";
     vec![
@@ -292,7 +292,7 @@ fn health_update_cases() -> Vec<Case> {
     ]
 }
 
-fn pagination_cases(asked: &str) -> Vec<Case> {
+fn pagination_cases(asked: &str) -> Vec<InvalidRequestCase> {
     vec![
         case(
             format!("{asked}&pageSize=1"),
@@ -313,7 +313,7 @@ fn pagination_cases(asked: &str) -> Vec<Case> {
     ]
 }
 
-fn switch_cases() -> Vec<Case> {
+fn switch_cases() -> Vec<InvalidRequestCase> {
     let set = |entry: &str, value: &str| format!("entry={entry}&value={value}");
     vec![
         case("value=1", 400, "Parameter 'entry' is missing"),
@@ -335,18 +335,18 @@ fn switch_cases() -> Vec<Case> {
     ]
 }
 
-fn row(verb: &'static str, path: &'static str, cases: Vec<Vec<Case>>) -> RouteCases {
+fn route_cases(method: &'static str, path: &'static str, cases: Vec<Vec<InvalidRequestCase>>) -> RouteCases {
     RouteCases {
-        verb,
+        method,
         path,
         reads: true,
         cases: cases.into_iter().flatten().collect(),
     }
 }
 
-fn row_without_parameters(path: &'static str) -> RouteCases {
+fn route_without_parameters(path: &'static str) -> RouteCases {
     RouteCases {
-        verb: "GET",
+        method: "GET",
         path,
         reads: false,
         cases: Vec::new(),
@@ -377,7 +377,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
         "service not found, namespace: public",
     )];
     let mut rows = vec![
-        row(
+        route_cases(
             "POST",
             instance,
             vec![
@@ -386,12 +386,12 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 instance_cases(""),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             instance,
             vec![required_service_name_cases(place), instance_address_cases("")],
         ),
-        row(
+        route_cases(
             "PUT",
             instance,
             vec![
@@ -401,7 +401,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 not_there,
             ],
         ),
-        row(
+        route_cases(
             "PATCH",
             instance,
             vec![
@@ -410,23 +410,23 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 instance_patch_cases(),
             ],
         ),
-        row(
+        route_cases(
             "GET",
             instance,
             vec![required_service_name_cases(place), instance_address_cases("")],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/instance/list",
             vec![required_service_name_cases(""), instance_list_cases()],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v1/ns/instance/beat",
             vec![required_service_name_cases(place), heartbeat_cases()],
         ),
-        row("GET", "/v1/ns/instance/statuses", vec![statuses]),
-        row(
+        route_cases("GET", "/v1/ns/instance/statuses", vec![statuses]),
+        route_cases(
             "PUT",
             batch,
             vec![
@@ -434,7 +434,7 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 batch_metadata_cases(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             batch,
             vec![
@@ -442,10 +442,10 @@ pub(crate) fn naming_route_cases() -> Vec<RouteCases> {
                 batch_metadata_cases(),
             ],
         ),
-        row("PUT", "/v1/ns/cluster", vec![cluster_cases()]),
+        route_cases("PUT", "/v1/ns/cluster", vec![cluster_cases()]),
     ];
     for path in ["/v1/ns/health", "/v1/ns/health/instance"] {
-        rows.push(row(
+        rows.push(route_cases(
             "PUT",
             path,
             vec![
@@ -540,7 +540,7 @@ fn service_route_cases() -> Vec<RouteCases> {
         format!("Param 'namespaceId/tenant' {ILLEGAL_CHARACTERS_MESSAGE}"),
     )];
     vec![
-        row(
+        route_cases(
             "POST",
             service,
             vec![
@@ -550,7 +550,7 @@ fn service_route_cases() -> Vec<RouteCases> {
                 float,
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             service,
             vec![
@@ -559,37 +559,37 @@ fn service_route_cases() -> Vec<RouteCases> {
                 update,
             ],
         ),
-        row("DELETE", service, vec![missing_service_param_cases(""), delete]),
-        row("GET", service, vec![missing_service_param_cases(""), detail]),
-        row("GET", "/v1/ns/service/list", vec![list]),
-        row("GET", "/v1/ns/service/names", vec![names]),
-        row(
+        route_cases("DELETE", service, vec![missing_service_param_cases(""), delete]),
+        route_cases("GET", service, vec![missing_service_param_cases(""), detail]),
+        route_cases("GET", "/v1/ns/service/list", vec![list]),
+        route_cases("GET", "/v1/ns/service/names", vec![names]),
+        route_cases(
             "GET",
             "/v1/ns/service/subscribers",
             vec![required_service_name_cases(""), subscriber_cases()],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/service",
             vec![missing_service_param_cases(""), never],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/instances",
             vec![pagination_cases(catalog), not_found],
         ),
-        row(
+        route_cases(
             "GET",
             "/v1/ns/catalog/services",
             vec![pagination_cases(""), found],
         ),
-        row_without_parameters("/v1/ns/service/selector/types"),
-        row_without_parameters("/v1/ns/health/checkers"),
-        row_without_parameters("/v1/ns/health/server"),
+        route_without_parameters("/v1/ns/service/selector/types"),
+        route_without_parameters("/v1/ns/health/checkers"),
+        route_without_parameters("/v1/ns/health/server"),
     ]
 }
 
-fn subscriber_cases() -> Vec<Case> {
+fn subscriber_cases() -> Vec<InvalidRequestCase> {
     vec![case("serviceName=kept&pageNo=x", 400, "For input string: \"x\"")]
 }
 
@@ -608,20 +608,20 @@ fn operator_route_cases() -> Vec<RouteCases> {
     };
     let broken = || vec![case("onlyStatus=%4", 400, "two hexadecimal digits")];
     vec![
-        row("GET", "/v1/ns/operator/metrics", vec![broken()]),
-        row("GET", "/v1/ns/ops/metrics", vec![broken()]),
-        row("PUT", "/v1/ns/operator/switches", vec![switch_cases()]),
-        row("PUT", "/v1/ns/ops/switches", vec![switch_cases()]),
-        row("GET", "/v1/ns/operator/push/state", vec![broken()]),
-        row("GET", "/v1/ns/ops/push/state", vec![broken()]),
-        row("GET", "/v1/ns/operator/distro/client", vec![client()]),
-        row("GET", "/v1/ns/ops/distro/client", vec![client()]),
-        row("PUT", "/v1/ns/operator/log", vec![log()]),
-        row("PUT", "/v1/ns/ops/log", vec![log()]),
-        row("GET", "/v1/ns/operator/servers", vec![broken()]),
-        row("GET", "/v1/ns/ops/servers", vec![broken()]),
-        row_without_parameters("/v1/ns/operator/switches"),
-        row_without_parameters("/v1/ns/ops/switches"),
+        route_cases("GET", "/v1/ns/operator/metrics", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/metrics", vec![broken()]),
+        route_cases("PUT", "/v1/ns/operator/switches", vec![switch_cases()]),
+        route_cases("PUT", "/v1/ns/ops/switches", vec![switch_cases()]),
+        route_cases("GET", "/v1/ns/operator/push/state", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/push/state", vec![broken()]),
+        route_cases("GET", "/v1/ns/operator/distro/client", vec![client()]),
+        route_cases("GET", "/v1/ns/ops/distro/client", vec![client()]),
+        route_cases("PUT", "/v1/ns/operator/log", vec![log()]),
+        route_cases("PUT", "/v1/ns/ops/log", vec![log()]),
+        route_cases("GET", "/v1/ns/operator/servers", vec![broken()]),
+        route_cases("GET", "/v1/ns/ops/servers", vec![broken()]),
+        route_without_parameters("/v1/ns/operator/switches"),
+        route_without_parameters("/v1/ns/ops/switches"),
     ]
 }
 
@@ -649,13 +649,13 @@ fn client_route_cases() -> Vec<RouteCases> {
         case("ip=a", 400, "Required request parameter 'port'"),
     ];
     vec![
-        row("GET", "/v2/ns/client", vec![of_one()]),
-        row("GET", "/v2/ns/client/publish/list", vec![of_one()]),
-        row("GET", "/v2/ns/client/subscribe/list", vec![of_one()]),
-        row("GET", "/v2/ns/client/service/publisher/list", vec![of_service()]),
-        row("GET", "/v2/ns/client/service/subscriber/list", vec![of_service()]),
-        row("GET", "/v2/ns/client/distro", vec![place]),
-        row_without_parameters("/v2/ns/client/list"),
+        route_cases("GET", "/v2/ns/client", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/publish/list", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/subscribe/list", vec![of_one()]),
+        route_cases("GET", "/v2/ns/client/service/publisher/list", vec![of_service()]),
+        route_cases("GET", "/v2/ns/client/service/subscriber/list", vec![of_service()]),
+        route_cases("GET", "/v2/ns/client/distro", vec![place]),
+        route_without_parameters("/v2/ns/client/list"),
     ]
 }
 
@@ -704,7 +704,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
     )];
     let ungrouped = vec![case("", 400, "it should be format as")];
     vec![
-        row(
+        route_cases(
             "POST",
             instance,
             vec![
@@ -714,7 +714,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             instance,
             vec![
@@ -724,12 +724,12 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             instance,
             vec![no_service(place), invalid_service_name_cases(place), port()],
         ),
-        row(
+        route_cases(
             "PATCH",
             instance,
             vec![
@@ -739,8 +739,8 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 weight(),
             ],
         ),
-        row("GET", "/v2/ns/instance/statuses/{key}", vec![ungrouped]),
-        row(
+        route_cases("GET", "/v2/ns/instance/statuses/{key}", vec![ungrouped]),
+        route_cases(
             "GET",
             instance,
             vec![
@@ -750,27 +750,27 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 absent,
             ],
         ),
-        row(
+        route_cases(
             "GET",
             "/v2/ns/instance/list",
             vec![no_service(""), invalid_service_name_cases("")],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v2/ns/instance/beat",
             vec![no_service(place), invalid_service_name_cases(place)],
         ),
-        row(
+        route_cases(
             "PUT",
             "/v2/ns/instance/metadata/batch",
             vec![no_service("metadata=a=b"), batch()],
         ),
-        row(
+        route_cases(
             "DELETE",
             "/v2/ns/instance/metadata/batch",
             vec![no_service("metadata=a=b"), batch()],
         ),
-        row(
+        route_cases(
             "POST",
             service,
             vec![
@@ -780,7 +780,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 threshold(),
             ],
         ),
-        row(
+        route_cases(
             "PUT",
             service,
             vec![
@@ -790,7 +790,7 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 threshold(),
             ],
         ),
-        row(
+        route_cases(
             "DELETE",
             service,
             vec![
@@ -800,28 +800,28 @@ fn v2_route_cases() -> Vec<RouteCases> {
                 not_empty,
             ],
         ),
-        row(
+        route_cases(
             "GET",
             service,
             vec![no_service(""), invalid_service_name_cases(""), unknown(400)],
         ),
-        row("GET", "/v2/ns/service/list", vec![page]),
-        row(
+        route_cases("GET", "/v2/ns/service/list", vec![page]),
+        route_cases(
             "GET",
             "/v2/ns/catalog/instances",
             vec![no_service("pageNo=1&pageSize=1"), paged],
         ),
-        row("PUT", "/v2/ns/health", vec![no_service(place), healthy()]),
-        row(
+        route_cases("PUT", "/v2/ns/health", vec![no_service(place), healthy()]),
+        route_cases(
             "PUT",
             "/v2/ns/health/instance",
             vec![no_service(place), healthy()],
         ),
-        row("GET", "/v2/ns/operator/metrics", vec![broken()]),
-        row("GET", "/v2/ns/ops/metrics", vec![broken()]),
-        row("PUT", "/v2/ns/operator/switches", vec![entry()]),
-        row("PUT", "/v2/ns/ops/switches", vec![entry()]),
-        row_without_parameters("/v2/ns/operator/switches"),
-        row_without_parameters("/v2/ns/ops/switches"),
+        route_cases("GET", "/v2/ns/operator/metrics", vec![broken()]),
+        route_cases("GET", "/v2/ns/ops/metrics", vec![broken()]),
+        route_cases("PUT", "/v2/ns/operator/switches", vec![entry()]),
+        route_cases("PUT", "/v2/ns/ops/switches", vec![entry()]),
+        route_without_parameters("/v2/ns/operator/switches"),
+        route_without_parameters("/v2/ns/ops/switches"),
     ]
 }

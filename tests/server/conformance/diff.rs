@@ -9,9 +9,9 @@ use super::replay::{Body, Case, NormalizedResponse};
 /// How strictly responses are compared.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Strictness {
-    /// Everything that does not change between recordings.
+    /// Compare everything that is stable across recordings.
     Strict,
-    /// Only what a client would notice.
+    /// Compare only what affects clients.
     Lenient,
 }
 
@@ -29,8 +29,8 @@ impl RecordedResponse<'_> {
         self.status() == 410
     }
 
-    fn strings(&self, name: &str) -> Vec<String> {
-        strings(&self.0[name])
+    fn string_list(&self, name: &str) -> Vec<String> {
+        json_strings(&self.0[name])
     }
 
     fn header(&self, name: &str) -> Option<&str> {
@@ -39,7 +39,7 @@ impl RecordedResponse<'_> {
 }
 
 /// The strings of an array; empty for anything else.
-pub(crate) fn strings(value: &Value) -> Vec<String> {
+pub(crate) fn json_strings(value: &Value) -> Vec<String> {
     let items = value.as_array().map(Vec::as_slice).unwrap_or_default();
     items
         .iter()
@@ -66,11 +66,11 @@ fn is_java_specific(text: &str) -> bool {
 pub(crate) fn diff(
     case: &Case,
     recorded: &RecordedResponse<'_>,
-    answer: &NormalizedResponse,
+    response: &NormalizedResponse,
     rigour: Strictness,
 ) -> Vec<String> {
     let lenient = rigour == Strictness::Lenient;
-    let (wanted, got) = (recorded.status(), u64::from(answer.status));
+    let (wanted, got) = (recorded.status(), u64::from(response.status));
     if lenient && wanted >= 400 && got >= 400 && (wanted == got || ![404, 405, 501].contains(&got)) {
         return Vec::new();
     }
@@ -84,31 +84,31 @@ pub(crate) fn diff(
     let mut differences = Vec::new();
     let kind = recorded.0["kind"].as_str().unwrap_or_default();
     let media = recorded.0["ctype"].as_str().unwrap_or_default();
-    if !lenient && kind != "empty" && media != answer.media {
-        differences.push(format!("content type {:?} instead of {media:?}", answer.media));
+    if !lenient && kind != "empty" && media != response.media {
+        differences.push(format!("content type {:?} instead of {media:?}", response.media));
     }
     if level == "ctype" {
         return differences;
     }
-    if kind != answer.body.kind() {
+    if kind != response.body.kind() {
         if !(wanted >= 400 && lenient) {
-            differences.push(format!("a {} body instead of {kind}", answer.body.kind()));
+            differences.push(format!("a {} body instead of {kind}", response.body.kind()));
         }
         return differences;
     }
-    match &answer.body {
+    match &response.body {
         Body::Json(json) | Body::Zip(json) => {
             differences.extend(diff_json(case, recorded, json, level, rigour))
         }
         Body::Text(text) if level == "value" => differences.extend(diff_text(case, recorded, text, lenient)),
         Body::Text(_) | Body::Empty => {}
     }
-    differences.extend(diff_headers(case, recorded, answer, lenient));
+    differences.extend(diff_headers(case, recorded, response, lenient));
     differences
 }
 
 fn diff_text(case: &Case, recorded: &RecordedResponse<'_>, text: &str, lenient: bool) -> Option<String> {
-    if recorded.strings("unstable").iter().any(|path| path == "text") {
+    if recorded.string_list("unstable").iter().any(|path| path == "text") {
         return None;
     }
     let wanted = recorded.0["body"].as_str().unwrap_or_default();
@@ -128,18 +128,18 @@ fn diff_text(case: &Case, recorded: &RecordedResponse<'_>, text: &str, lenient: 
 fn diff_headers(
     case: &Case,
     recorded: &RecordedResponse<'_>,
-    answer: &NormalizedResponse,
+    response: &NormalizedResponse,
     lenient: bool,
 ) -> Vec<String> {
-    let unstable = recorded.strings("unstable_headers");
+    let unstable = recorded.string_list("unstable_headers");
     let mut differences = Vec::new();
-    for name in strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
+    for name in json_strings(&case.0["hdrs"]).iter().map(|name| name.to_lowercase()) {
         if lenient && name != "content-md5" {
             continue;
         }
         let (wanted, got) = (
             recorded.header(&name),
-            answer.headers.get(&name).map(String::as_str),
+            response.headers.get(&name).map(String::as_str),
         );
         // Times always differ from the recorded ones, even if they happened to be equal in all recordings.
         let masked = unstable.contains(&name) || name == "last-modified";
@@ -166,7 +166,7 @@ fn diff_json(
 ) -> Vec<String> {
     let lenient = rigour == Strictness::Lenient;
     let is_error = recorded.status() >= 400;
-    let mut mask = strings(&case.0["mask"]);
+    let mut mask = json_strings(&case.0["mask"]);
     let (mut wanted, mut got) = (
         compared_body_part(case, &recorded.0["body"]),
         compared_body_part(case, json),
@@ -174,7 +174,7 @@ fn diff_json(
     if case.0["unordered"].as_bool() == Some(true) {
         (wanted, got) = (sort_arrays(&wanted, &mask, ""), sort_arrays(&got, &mask, ""));
     }
-    mask.extend(recorded.strings("unstable"));
+    mask.extend(recorded.string_list("unstable"));
     let (wanted, got) = (flatten_json(&wanted), flatten_json(&got));
     let mut differences = Vec::new();
     for (path, (kind, value)) in &wanted {
@@ -212,7 +212,7 @@ fn diff_json(
     }
     if !lenient {
         for path in got.keys().filter(|path| !wanted.contains_key(*path)) {
-            let parent = parent(path);
+            let parent = parent_path(path);
             if !is_masked(path, &mask) && wanted.get(parent).is_some_and(|(kind, _)| *kind == "object") {
                 differences.push(format!("{path} is extra"));
             }
@@ -224,7 +224,9 @@ fn diff_json(
 /// True if the difference follows from another one that is already reported: the length of an array, or a missing
 /// parent.
 fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
-    let in_array = wanted.get(parent(path)).is_some_and(|(kind, _)| *kind == "array");
+    let in_array = wanted
+        .get(parent_path(path))
+        .is_some_and(|(kind, _)| *kind == "array");
     let below_missing = wanted.keys().any(|other| {
         other != "."
             && !got.contains_key(other)
@@ -235,7 +237,7 @@ fn is_already_reported(path: &str, wanted: &FlatJson, got: &FlatJson) -> bool {
     in_array || below_missing
 }
 
-fn parent(path: &str) -> &str {
+fn parent_path(path: &str) -> &str {
     match path.rsplit_once('/') {
         None | Some(("", _)) => ".",
         Some((parent, _)) => parent,
@@ -244,7 +246,7 @@ fn parent(path: &str) -> &str {
 
 /// Returns all values and containers by their paths.
 fn flatten_json(value: &Value) -> FlatJson {
-    fn add(value: &Value, path: &str, out: &mut FlatJson) {
+    fn add_json_value(value: &Value, path: &str, out: &mut FlatJson) {
         let here = if path.is_empty() {
             ".".to_owned()
         } else {
@@ -259,14 +261,14 @@ fn flatten_json(value: &Value) -> FlatJson {
             Value::Array(items) => {
                 out.insert(here, ("array", items.len().into()));
                 for (position, item) in items.iter().enumerate() {
-                    add(item, &format!("{path}/{position}"), out);
+                    add_json_value(item, &format!("{path}/{position}"), out);
                 }
                 return;
             }
             Value::Object(fields) => {
                 out.insert(here, ("object", Value::Null));
                 for (name, field) in fields {
-                    add(field, &format!("{path}/{name}"), out);
+                    add_json_value(field, &format!("{path}/{name}"), out);
                 }
                 return;
             }
@@ -274,7 +276,7 @@ fn flatten_json(value: &Value) -> FlatJson {
         out.insert(here, (kind, value.clone()));
     }
     let mut out = FlatJson::new();
-    add(value, "", &mut out);
+    add_json_value(value, "", &mut out);
     out
 }
 
@@ -282,7 +284,7 @@ fn flatten_json(value: &Value) -> FlatJson {
 /// string.
 fn compared_body_part(case: &Case, body: &Value) -> Value {
     let mut body = body.clone();
-    if let [key, text] = strings(&case.0["pick"]).as_slice()
+    if let [key, text] = json_strings(&case.0["pick"]).as_slice()
         && let Some(items) = body.get_mut(key.as_str()).and_then(Value::as_array_mut)
     {
         items.retain(|item| item.to_string().contains(text.as_str()));

@@ -10,7 +10,7 @@ use http_body_util::{BodyExt, Full};
 use hyper::client::conn::http1;
 use hyper_util::rt::TokioIo;
 use serde_json::Value;
-use support::wait::{retry_with_limit, wait_until};
+use support::wait::{retry_with_timeout, wait_until};
 use tokio::net::TcpStream;
 
 /// A case of `cases_base.json` or another suite.
@@ -23,19 +23,19 @@ impl Case {
         self.0["name"].as_str().unwrap_or_default()
     }
 
-    /// Group of cases to which this one belongs.
+    /// Returns the name of the case's group.
     pub(crate) fn group(&self) -> &str {
         self.0["group"].as_str().unwrap_or_default()
     }
 
-    /// True if the response is not compared.
+    /// Whether this request only prepares data, so that its response is not compared.
     pub(crate) fn is_setup(&self) -> bool {
         self.0["setup"].as_bool() == Some(true)
     }
 
     /// True if the response is scored. Setup requests are not scored, nor is accidental behavior of the Java server,
     /// nor are features that this server deliberately omits: the registry of AI tools, and SQL over HTTP.
-    pub(crate) fn is_scored(&self) -> bool {
+    pub(crate) fn counts_toward_match_rate(&self) -> bool {
         let path = self.0["path"].as_str().unwrap_or_default();
         let is_lacking = self.group().ends_with(".mcp") || path.contains("derby");
         !self.is_setup() && !self.0["quirk"].is_string() && !is_lacking
@@ -43,7 +43,7 @@ impl Case {
 
     /// True for unauthenticated namespace listings. Nacos allows them; this server does not
     /// (docs/guides/users-and-permissions.md). They are not scored.
-    pub(crate) fn is_anonymous_list(&self) -> bool {
+    pub(crate) fn is_anonymous_namespace_list(&self) -> bool {
         [
             "auth-open-namespaces-no-token",
             "auth-open-v2-namespace-list-no-token",
@@ -52,7 +52,7 @@ impl Case {
     }
 }
 
-/// Variables of one replay pass: a unique part for all names, and values saved from earlier responses.
+/// Variables of one replay pass: a unique ID used in all resource names, and values saved from earlier responses.
 #[derive(Debug)]
 pub(crate) struct ReplayPass {
     /// Address of the server.
@@ -63,7 +63,7 @@ pub(crate) struct ReplayPass {
     saved: HashMap<String, String>,
 }
 
-/// A response in which the unique part of names is masked.
+/// A response in which the per-run unique ID in resource names is masked.
 #[derive(Clone, Debug)]
 pub(crate) struct NormalizedResponse {
     /// HTTP status.
@@ -72,12 +72,12 @@ pub(crate) struct NormalizedResponse {
     pub media: String,
     /// Headers by lowercase name.
     pub headers: BTreeMap<String, String>,
-    /// Body.
+    /// Response body, parsed according to its type.
     pub body: Body,
     raw: String,
 }
 
-/// A body, by its type.
+/// A response body, classified by format.
 #[derive(Clone, Debug, PartialEq)]
 pub(crate) enum Body {
     /// An empty body.
@@ -86,12 +86,12 @@ pub(crate) enum Body {
     Json(Value),
     /// A zip file, as an object with its entries.
     Zip(Value),
-    /// Any other body. Long ones are given by length and MD5.
+    /// Any other body. Long bodies are represented by their length and MD5.
     Text(String),
 }
 
 impl Body {
-    /// Name of the type in the recordings.
+    /// Name of the body format, as written in the recorded responses.
     pub(crate) fn kind(&self) -> &'static str {
         match self {
             Body::Empty => "empty",
@@ -121,8 +121,8 @@ impl ReplayPass {
             let request = http::Request::post(&target)
                 .header("host", "x")
                 .body(Full::default());
-            let answer = exchange(self.address, request.expect("a request")).await;
-            String::from_utf8_lossy(answer.body()).contains("\"globalAdmin\":true")
+            let response = exchange(self.address, request.expect("a request")).await;
+            String::from_utf8_lossy(response.body()).contains("\"globalAdmin\":true")
         })
         .await;
     }
@@ -143,16 +143,16 @@ impl ReplayPass {
         } else {
             Duration::ZERO
         };
-        let answer = retry_with_limit(settle, || self.send_once(case), good).await;
-        self.save_variables(case, &answer);
-        answer
+        let response = retry_with_timeout(settle, || self.send_once(case), good).await;
+        self.save_variables(case, &response);
+        response
     }
 
     async fn send_once(&self, case: &Case) -> NormalizedResponse {
-        let request = self.build(&case.0);
+        let request = self.build_request(&case.0);
         let background = case.0.get("background").map(|background| {
             let after = background["after"].as_f64().unwrap_or(1.0);
-            (after, self.build(background))
+            (after, self.build_request(background))
         });
         let beside = async {
             if let Some((after, request)) = background {
@@ -161,24 +161,24 @@ impl ReplayPass {
                 drop(exchange(self.address, request).await);
             }
         };
-        let (answer, ()) = tokio::join!(exchange(self.address, request), beside);
-        self.normalise(answer)
+        let (response, ()) = tokio::join!(exchange(self.address, request), beside);
+        self.normalise(response)
     }
 
-    fn build(&self, case: &Value) -> http::Request<Full<Bytes>> {
+    fn build_request(&self, case: &Value) -> http::Request<Full<Bytes>> {
         let method = case["method"].as_str().unwrap_or("GET");
         let mut target = format!(
             "{}{}",
             self.context,
             self.expand_placeholders(case["path"].as_str().unwrap_or_default())
         );
-        let query = self.form(&case["q"]);
+        let query = self.encode_form(&case["q"]);
         if !query.is_empty() {
             target = format!("{target}?{query}");
         }
         let form = "application/x-www-form-urlencoded";
         let file = match (&case["zip"], case["file"].as_str()) {
-            (Value::Object(entries), _) => Some(self.zip(entries)),
+            (Value::Object(entries), _) => Some(self.build_zip(entries)),
             (_, Some(text)) => Some(self.expand_placeholders(text).into_bytes()),
             _ => None,
         };
@@ -186,7 +186,10 @@ impl ReplayPass {
             let (body, kind) = self.multipart_form(&case["fields"], &file);
             (body, Some(kind))
         } else if case["form"].is_object() {
-            (self.form(&case["form"]).into_bytes(), Some(form.to_owned()))
+            (
+                self.encode_form(&case["form"]).into_bytes(),
+                Some(form.to_owned()),
+            )
         } else if let Some(json) = case.get("json").filter(|json| !json.is_null()) {
             let json = self.expand_placeholders(&json.to_string());
             (json.into_bytes(), Some("application/json".to_owned()))
@@ -215,7 +218,7 @@ impl ReplayPass {
         request.body(Full::from(body)).expect("a request")
     }
 
-    fn zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
+    fn build_zip(&self, entries: &serde_json::Map<String, Value>) -> Vec<u8> {
         let mut zip = zip::ZipWriter::new(Cursor::new(Vec::new()));
         for (name, content) in entries {
             let options = zip::write::SimpleFileOptions::default();
@@ -242,7 +245,7 @@ impl ReplayPass {
         (body, "multipart/form-data; boundary=b".to_owned())
     }
 
-    fn form(&self, fields: &Value) -> String {
+    fn encode_form(&self, fields: &Value) -> String {
         let encode = |text: &str| -> String {
             let plain = |byte: &u8| byte.is_ascii_alphanumeric() || b"-_.~".contains(byte);
             text.bytes()
@@ -281,14 +284,14 @@ impl ReplayPass {
         filled + rest
     }
 
-    fn save_variables(&mut self, case: &Case, answer: &NormalizedResponse) {
+    fn save_variables(&mut self, case: &Case, response: &NormalizedResponse) {
         for (name, path) in case.0["save"].as_object().into_iter().flatten() {
             let header = path.as_str().and_then(|path| path.strip_prefix("header:"));
-            if let Some(value) = header.and_then(|header| answer.headers.get(&header.to_lowercase())) {
+            if let Some(value) = header.and_then(|header| response.headers.get(&header.to_lowercase())) {
                 self.saved.insert(name.clone(), value.clone());
                 continue;
             }
-            let json: Value = serde_json::from_str(&answer.raw).unwrap_or_default();
+            let json: Value = serde_json::from_str(&response.raw).unwrap_or_default();
             let value = path
                 .as_str()
                 .unwrap_or_default()
@@ -306,13 +309,13 @@ impl ReplayPass {
         }
     }
 
-    fn normalise(&self, answer: http::Response<Bytes>) -> NormalizedResponse {
+    fn normalise(&self, response: http::Response<Bytes>) -> NormalizedResponse {
         let mask = |text: &str| {
             text.replace(&self.run, "$RUN")
                 .replace(&self.run.to_uppercase(), "$RUN")
                 .replace(&format!("127.0.0.1:{}", self.address.port()), "127.0.0.1:$PORT")
         };
-        let headers: BTreeMap<String, String> = answer
+        let headers: BTreeMap<String, String> = response
             .headers()
             .iter()
             .map(|(name, value)| (name.to_string(), mask(&String::from_utf8_lossy(value.as_bytes()))))
@@ -321,7 +324,7 @@ impl ReplayPass {
             .get("content-type")
             .map(|kind| kind.split(';').next().unwrap_or_default().trim().to_lowercase());
         let media = media.unwrap_or_default();
-        let bytes = answer.body();
+        let bytes = response.body();
         let raw = String::from_utf8_lossy(bytes).into_owned();
         let text = mask(&raw);
         let looks_like_json =
@@ -334,7 +337,7 @@ impl ReplayPass {
             _ => Body::Text(text),
         };
         NormalizedResponse {
-            status: answer.status().as_u16(),
+            status: response.status().as_u16(),
             media,
             headers,
             body,
@@ -371,8 +374,8 @@ async fn exchange(address: SocketAddr, request: http::Request<Full<Bytes>>) -> h
         .await
         .expect("a connection");
     let connection = tokio::spawn(connection);
-    let answer = sender.send_request(request).await.expect("an answer");
-    let (head, body) = answer.into_parts();
+    let response = sender.send_request(request).await.expect("a response");
+    let (head, body) = response.into_parts();
     let body = body.collect().await.expect("a whole body").to_bytes();
     drop(sender);
     drop(connection.await);

@@ -29,8 +29,8 @@ pub struct Client {
 #[derive(Debug)]
 pub enum CallOutcome {
     /// A response with the gRPC status OK.
-    Answer(Payload),
-    /// Another gRPC status with its message.
+    Response(Payload),
+    /// A gRPC status other than OK, with its message.
     Status(String, String),
     /// The stream was reset, or the connection was lost.
     Broken(h2::Error),
@@ -39,13 +39,13 @@ pub enum CallOutcome {
 impl CallOutcome {
     pub fn expect_response(self) -> Payload {
         match self {
-            CallOutcome::Answer(payload) => payload,
+            CallOutcome::Response(payload) => payload,
             other => panic!("no answer: {other:?}"),
         }
     }
 
     /// `resultCode` and `errorCode` of the response.
-    pub fn codes(self) -> (i32, i32) {
+    pub fn result_and_error_code(self) -> (i32, i32) {
         let payload = self.expect_response();
         let json = json(&payload);
         let code = |name: &str| json[name].as_i64().and_then(|code| i32::try_from(code).ok());
@@ -90,9 +90,9 @@ impl Client {
     pub async fn register_connection(self) -> (Client, Stream, String) {
         let mut client = self;
         let id = client.server_check().await;
-        let mut stream = client.stream().await;
+        let mut stream = client.open_stream().await;
         stream.send(&setup_request()).await;
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         (client, stream, id)
     }
 
@@ -105,26 +105,26 @@ impl Client {
     ) -> (Client, Stream) {
         let mut client = Client::connect(address).await;
         wait_until("the node accepts clients", async || {
-            client.call(&ServerCheckRequest::default()).await.codes().0 != 300
+            client.call(&ServerCheckRequest::default()).await.result_and_error_code().0 != 300
         })
         .await;
-        let mut stream = client.stream().await;
+        let mut stream = client.open_stream().await;
         let setup = nacos::request_frame(setup, &[], ip);
         stream.send_raw(setup).await.expect("the stream takes it");
-        assert_eq!(client.health_check().await.codes(), (200, 0));
+        assert_eq!(client.health_check().await.result_and_error_code(), (200, 0));
         (client, stream)
     }
 
     /// Sends a `ServerCheckRequest` and returns the connection ID.
     pub async fn server_check(&mut self) -> String {
-        let answer = self.call(&ServerCheckRequest::default()).await.expect_response();
+        let response = self.call(&ServerCheckRequest::default()).await.expect_response();
         assert_eq!(
-            answer.type_name(),
+            response.type_name(),
             ServerCheckResponse::TYPE,
             "{:?}",
-            json(&answer)
+            json(&response)
         );
-        let check: ServerCheckResponse<'_> = answer.read().expect("an answer");
+        let check: ServerCheckResponse<'_> = response.read().expect("a response");
         assert!(check.success && check.support_ability_negotiation);
         check.connection_id.into_owned()
     }
@@ -182,8 +182,8 @@ impl Client {
         }
         let trailers = body.trailers().await?.expect("trailers");
         assert_eq!(trailers["grpc-status"], "0");
-        let frame = decoder.next_frame().expect("a frame").expect("an answer");
-        Ok(CallOutcome::Answer(
+        let frame = decoder.next_frame().expect("a frame").expect("a response");
+        Ok(CallOutcome::Response(
             Payload::decode(frame.message).expect("a payload"),
         ))
     }
@@ -204,13 +204,13 @@ impl Client {
     }
 
     /// Opens the bidirectional stream.
-    pub async fn stream(&mut self) -> Stream {
-        with_timeout("a stream", self.try_stream())
+    pub async fn open_stream(&mut self) -> Stream {
+        with_timeout("a stream", self.try_open_stream())
             .await
             .expect("a stream")
     }
 
-    pub async fn try_stream(&mut self) -> Result<Stream, String> {
+    pub async fn try_open_stream(&mut self) -> Result<Stream, String> {
         let started = self.send_headers("/BiRequestStream/requestBiStream", &[]).await;
         let (response, out) = started.map_err(|error| error.to_string())?;
         let (head, body) = response.await.map_err(|error| error.to_string())?.into_parts();
@@ -266,7 +266,7 @@ impl Stream {
     pub async fn next(&mut self) -> Option<Payload> {
         with_timeout("a push", self.try_next())
             .await
-            .expect("the stream stands or was ended")
+            .expect("the stream is open or closed")
     }
 
     pub async fn try_next(&mut self) -> Result<Option<Payload>, h2::Error> {
@@ -298,7 +298,7 @@ impl Stream {
     }
 }
 
-/// A setup without abilities, as sent by clients before 2.3.
+/// Builds a connection setup request without abilities, as sent by clients before 2.3.
 pub fn setup_request() -> ConnectionSetupRequest<'static> {
     ConnectionSetupRequest {
         client_version: "Nacos-Java-Client:v2.1.0".into(),
@@ -312,7 +312,7 @@ pub fn setup_request() -> ConnectionSetupRequest<'static> {
 
 /// Encodes a payload with an arbitrary type and body as a frame.
 pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
-    fn field(tag: u8, bytes: &[u8]) -> Vec<u8> {
+    fn encode_field(tag: u8, bytes: &[u8]) -> Vec<u8> {
         let mut out = vec![tag];
         let mut rest = bytes.len();
         while rest >= 0x80 {
@@ -323,8 +323,8 @@ pub fn encode_payload_frame(type_name: &str, body: &[u8]) -> Bytes {
         out.extend_from_slice(bytes);
         out
     }
-    let metadata = field(0x12, &field(0x1a, type_name.as_bytes()));
-    let body = field(0x1a, &field(0x12, body));
+    let metadata = encode_field(0x12, &encode_field(0x1a, type_name.as_bytes()));
+    let body = encode_field(0x1a, &encode_field(0x12, body));
     encode_grpc_frame(&[metadata, body].concat(), false)
 }
 

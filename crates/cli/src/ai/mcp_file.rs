@@ -22,15 +22,15 @@ const PROTOCOLS: [&str; 6] = ["mcp-streamable", "mcp-sse", "stdio", "http", "htt
 /// A validation error in an input file.
 #[derive(Debug)]
 pub(super) struct InvalidDocument {
-    /// A field name or value that locates the error in the file.
-    pub(super) near: String,
-    pub(super) why: String,
+    /// A field name or value to search for in the file, to find the position of the error.
+    pub(super) location_hint: String,
+    pub(super) reason: String,
 }
 
-pub(super) fn invalid_document(near: &str, why: impl Into<String>) -> InvalidDocument {
+pub(super) fn invalid_document(near: &str, reason: impl Into<String>) -> InvalidDocument {
     InvalidDocument {
-        near: near.to_owned(),
-        why: why.into(),
+        location_hint: near.to_owned(),
+        reason: reason.into(),
     }
 }
 
@@ -54,7 +54,7 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
                 format!("{SERVER_SPEC_FIELD} must be a JSON object"),
             ));
         }
-        None => parse_bare_server(given, namespace)?,
+        None => parse_server_spec(given, namespace)?,
     };
     let is_of_registry = ["$schema", "remotes", "packages"]
         .iter()
@@ -71,12 +71,12 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
     if server.contains_key("remote") {
         return Err(invalid_document(
             "remote",
-            "unknown field remote; did you mean remotes?",
+            "unknown field `remote`; did you mean `remotes`?",
         ));
     }
     check_front_endpoints(&server)?;
     if is_of_registry && string_field(&server, "protocol").is_none() {
-        if let Some(endpoint) = add_remotes(&mut server)? {
+        if let Some(endpoint) = add_endpoints_from_remotes(&mut server)? {
             parts.entry(ENDPOINT_SPEC_FIELD).or_insert(endpoint);
         }
     } else if let Some(name) = server
@@ -91,11 +91,11 @@ pub(super) fn read(mut given: Object, namespace: &NamespaceId) -> Result<Object,
         .flatten()
     {
         if !PROTOCOLS.contains(&protocol) && !protocol.eq_ignore_ascii_case("stdio") {
-            let why = format!(
+            let reason = format!(
                 "unsupported protocol {protocol}; expected one of {}",
                 PROTOCOLS.join(", ")
             );
-            return Err(invalid_document(protocol, why));
+            return Err(invalid_document(protocol, reason));
         }
     }
     parts.insert(SERVER_SPEC_FIELD.to_owned(), server.into());
@@ -112,10 +112,10 @@ fn take_release_params(from: &mut Object) -> Object {
 }
 
 fn unknown_field_error(name: &str) -> InvalidDocument {
-    let why = format!(
+    let reason = format!(
         "unknown field {name}; expected {SERVER_SPEC_FIELD}, toolSpecification, resourceSpecification or {ENDPOINT_SPEC_FIELD}"
     );
-    invalid_document(name, why)
+    invalid_document(name, reason)
 }
 
 /// Whether a field of the server specification is probably a misspelling of one of [`RELEASE_PARAM_FIELDS`].
@@ -127,14 +127,14 @@ fn is_misspelled_field(name: &str) -> bool {
 }
 
 /// Parses a file that contains only the server specification. Removes the fields that the registry adds to responses.
-fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
+fn parse_server_spec(mut server: Object, namespace: &NamespaceId) -> Result<Object, InvalidDocument> {
     let has = |name: &str| server.contains_key(name);
     if let Some(name) = ["mcpServers", "servers"]
         .into_iter()
         .find(|name| has(name) && !has("name"))
     {
-        let why = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
-        return Err(invalid_document(name, why));
+        let reason = "this file is the server list of an MCP client; specify a server.json or a file with serverSpecification";
+        return Err(invalid_document(name, reason));
     }
     if !["protocol", "remotes", "packages"].into_iter().any(has) {
         if let Some(name) = ["skills", "supportedInterfaces"]
@@ -147,12 +147,12 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
             ));
         }
         if has("url") {
-            let why =
+            let reason =
                 r#"clients would not get this url: write "remotes": [{"type": "streamable-http", "url": …}]"#;
-            return Err(invalid_document("url", why));
+            return Err(invalid_document("url", reason));
         }
     }
-    // This field describes the state of the registry that the file was exported from.
+    // The `is_latest` flag describes the state of the registry that the file was exported from.
     if let Some(detail) = server.get_mut("versionDetail").and_then(Value::as_object_mut) {
         detail.remove("is_latest");
     }
@@ -163,17 +163,17 @@ fn parse_bare_server(mut server: Object, namespace: &NamespaceId) -> Result<Obje
     Ok(server)
 }
 
-/// Adds the fields from which Nacos clients read the protocol and addresses to a `server.json`. Returns the
+/// Extends a `server.json` with the protocol and address fields that Nacos clients read. Returns the
 /// `endpointSpecification` if the server has an address without variables.
-fn add_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
+fn add_endpoints_from_remotes(server: &mut Object) -> Result<Option<Value>, InvalidDocument> {
     let mut remotes = Vec::new();
     for remote in array_field(server, "remotes") {
         let protocol = match remote["type"].as_str() {
             Some("streamable-http") => "mcp-streamable",
             Some("sse") => "mcp-sse",
             other => {
-                let why = "each entry in remotes must have the type streamable-http or sse";
-                return Err(invalid_document(other.unwrap_or("remotes"), why));
+                let reason = "each entry in remotes must have the type streamable-http or sse";
+                return Err(invalid_document(other.unwrap_or("remotes"), reason));
             }
         };
         let url = remote["url"].as_str();
@@ -220,13 +220,13 @@ fn check_front_endpoints(server: &Object) -> Result<(), InvalidDocument> {
     let given =
         addresses(server).filter(|given| !given.is_empty() && string_field(server, "protocol").is_some());
     let mut derived = server.clone();
-    let Some(given) = given.filter(|_| matches!(add_remotes(&mut derived), Ok(Some(_)))) else {
+    let Some(given) = given.filter(|_| matches!(add_endpoints_from_remotes(&mut derived), Ok(Some(_)))) else {
         return Ok(());
     };
-    let why = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; remove the \
-         field protocol so that remotes takes precedence";
+    let reason = "the addresses in remotes differ from those in remoteServerConfig, which Nacos clients receive; \
+        remove the field `protocol` so that remotes takes precedence";
     match addresses(&derived).is_some_and(|all| all.iter().any(|one| !given.contains(one))) {
-        true => Err(invalid_document("remotes", why)),
+        true => Err(invalid_document("remotes", reason)),
         false => Ok(()),
     }
 }

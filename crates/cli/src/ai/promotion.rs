@@ -5,7 +5,7 @@ use super::publishing::{NewVersion, supports_release_modes};
 use crate::{Context, Failure};
 use client::{ClientError, ReleaseOptions};
 use domain::ai::copy::ExportedAiVersion;
-use domain::ai::mcp::{self, Summary};
+use domain::ai::mcp::{self, McpServerSummary};
 use domain::ai::prompt::Prompt;
 use domain::ai::resource::{Kind, State};
 use domain::ai::skill::Skill;
@@ -13,7 +13,7 @@ use domain::ai::version;
 use domain::config::Pattern;
 use domain::kinds::CopyOperation;
 use domain::model::NamespaceId;
-use migration::skipped;
+use migration::skipped_data;
 
 /// The prompts and skills that a promotion publishes in addition to the configs.
 #[derive(Default)]
@@ -22,20 +22,20 @@ pub(crate) struct Promotion {
     to: String,
     steps: Vec<PromotedVersion>,
     /// Number of prompts and skills whose newest version in the target is identical.
-    equal: usize,
-    /// Entries that are not copied, with the reasons.
-    left: Vec<String>,
+    unchanged_count: usize,
+    /// Prompts and skills that are not promoted, with the reasons.
+    skipped: Vec<String>,
     /// Environment-specific config keys. The console preserves their values in the target namespace, but this command
     /// overwrites them.
     replaced_keys: Vec<String>,
 }
 
-/// A version to publish.
+/// A prompt or skill version to publish in the target namespace.
 struct PromotedVersion {
-    /// The version, including its content.
+    /// The prompt or skill version from the source namespace, including its content.
     copy: ExportedAiVersion,
-    /// Whether the target has a published version.
-    is_known: bool,
+    /// Whether the target namespace has a published version of this prompt or skill.
+    exists_in_target: bool,
     /// Whether the version number is higher than all versions in the target namespace. If not, the version gets the
     /// next number there.
     keeps_number: bool,
@@ -62,16 +62,17 @@ impl Promotion {
             let names = match context.client.resource_names(kind, from).await {
                 Ok(names) => names.unwrap_or_default(),
                 // Permissions for configs and for the AI registry are granted separately.
-                Err(ClientError::NotAllowed(why)) => {
-                    plan.left.push(format!("{}s in {from}: {why}", kind.as_str()));
+                Err(ClientError::NotAllowed(reason)) => {
+                    plan.skipped
+                        .push(format!("{}s in {from}: {reason}", kind.as_str()));
                     continue;
                 }
                 Err(error) => return Err(error.into()),
             };
             for name in names.iter().filter(|name| wanted.matches(name)) {
-                match plan.compare(context, kind, from, name).await {
-                    Err(ClientError::NotAllowed(why)) => {
-                        plan.left.push(format!("{} {name}: {why}", kind.as_str()))
+                match plan.plan_entry(context, kind, from, name).await {
+                    Err(ClientError::NotAllowed(reason)) => {
+                        plan.skipped.push(format!("{} {name}: {reason}", kind.as_str()))
                     }
                     compared => compared?,
                 }
@@ -79,15 +80,16 @@ impl Promotion {
         }
         if pattern.is_empty() {
             let left =
-                skipped::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
+                skipped_data::skipped_namespace_data(&mut context.client, from, CopyOperation::Promote, &[])
                     .await?;
-            plan.left.extend(left.iter().map(ToString::to_string));
+            plan.skipped.extend(left.iter().map(ToString::to_string));
         }
         let all = context
             .client
             .request_v3(http::Method::GET, "/v3/console/rnacos/namespaces", &[])
             .await;
-        // These keys are used only for a hint, which unauthenticated clients do not get.
+        // The environment-specific keys are only used for a hint, so errors such as a missing login are
+        // ignored.
         let all = all.ok().flatten().unwrap_or_default();
         let target = NamespaceId::new(to);
         let settings = all
@@ -103,7 +105,7 @@ impl Promotion {
         Ok(plan)
     }
 
-    async fn compare(
+    async fn plan_entry(
         &mut self,
         context: &mut Context,
         kind: Kind,
@@ -114,8 +116,8 @@ impl Promotion {
         let mut versions = client.resource_versions(kind, from, name).await?.into_iter();
         let Some(mut copy) = versions.rfind(|copy| copy.state == State::Online && !copy.settings.is_disabled)
         else {
-            self.left.push(format!(
-                "{} {name}: no version is available to clients in {from}",
+            self.skipped.push(format!(
+                "{} {name}: no version is available to clients in namespace {from}",
                 kind.as_str()
             ));
             return Ok(());
@@ -126,13 +128,13 @@ impl Promotion {
         if let Some(newest) = newest
             && has_same_version_content(&copy, &client.resource_content(newest).await?)
         {
-            self.equal += 1;
+            self.unchanged_count += 1;
         } else if let Some(draft) = there.iter().find(|there| there.state == State::Draft) {
-            let why = format!("version {} is still a draft in {}", draft.version, self.to);
-            self.left.push(format!("{} {name}: {why}", kind.as_str()));
+            let reason = format!("version {} is still a draft in namespace {}", draft.version, self.to);
+            self.skipped.push(format!("{} {name}: {reason}", kind.as_str()));
         } else {
             self.steps.push(PromotedVersion {
-                is_known: newest.is_some(),
+                exists_in_target: newest.is_some(),
                 keeps_number: newest
                     .is_none_or(|newest| version::compare(&copy.version, &newest.version).is_gt()),
                 copy,
@@ -148,17 +150,23 @@ impl Promotion {
 
     /// Whether any prompt or skill in the source matches the request.
     pub(crate) fn has_matches(&self) -> bool {
-        self.steps.len() + self.equal > 0
+        self.steps.len() + self.unchanged_count > 0
     }
 
     /// Returns one line for each version to publish and for each skipped entry.
     pub(crate) fn describe(&self) -> String {
-        let steps = self.steps.iter().map(|PromotedVersion { copy, is_known, .. }| {
-            let sign = if *is_known { '~' } else { '+' };
-            format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
-        });
+        let steps = self.steps.iter().map(
+            |PromotedVersion {
+                 copy,
+                 exists_in_target,
+                 ..
+             }| {
+                let sign = if *exists_in_target { '~' } else { '+' };
+                format!("{sign} {} {} {}\n", copy.kind.as_str(), copy.name, copy.version)
+            },
+        );
         let left = self
-            .left
+            .skipped
             .iter()
             .map(|left| format!("not copied: {}\n", crate::output::sanitize_line(left)));
         let keys = (!self.replaced_keys.is_empty()).then(|| {
@@ -170,7 +178,7 @@ impl Promotion {
     }
 
     /// Checks with the server that no version would be rejected, so that a promotion does not fail halfway.
-    pub(crate) async fn check(
+    pub(crate) async fn validate_with_server(
         &self,
         context: &mut Context,
         message: &str,
@@ -182,10 +190,10 @@ impl Promotion {
         let checked = self.execute(context, message, &route.dry_run()).await;
         checked
             .map(drop)
-            .map_err(|error| Failure::NotDone(format!("nothing was changed:\n{error}")))
+            .map_err(|error| Failure::Failed(format!("nothing was changed:\n{error}")))
     }
 
-    /// Publishes the versions as parts of one release. Returns a message for each.
+    /// Publishes the prompt and skill versions under one release ID. Returns a message for each version.
     pub(crate) async fn execute(
         &self,
         context: &mut Context,
@@ -202,12 +210,12 @@ impl Promotion {
             let mut params = vec![("bizTags", tags.as_str())];
             params.extend(keeps_number.then_some(("targetVersion", copy.version.as_str())));
             let file = (copy.kind == Kind::Skill).then_some(&*copy.content);
-            // The files may specify a different version. The server increments a version number that is not higher than
-            // those in the target.
+            // The files of a skill may declare a different version. If the requested version is not higher
+            // than all versions in the target namespace, the server assigns the next one.
             params.extend(file.map(|_| ("version", copy.version.as_str())));
             if file.is_none() {
-                prompt = Prompt::read(&copy.content)
-                    .map_err(|error| Failure::NotDone(format!("{copy}: {error}")))?;
+                prompt = Prompt::from_json(&copy.content)
+                    .map_err(|error| Failure::Failed(format!("{copy}: {error}")))?;
                 variables = serde_json::json!(prompt.variables).to_string();
                 params.extend([("template", prompt.template.as_str()), ("variables", &variables)]);
                 params.push(("description", &copy.settings.description));
@@ -220,13 +228,13 @@ impl Promotion {
                 file,
             };
             match new.publish(context, &route).await {
-                Ok(made) => {
-                    route.part_of = route.part_of.or(made.released.release);
-                    done.push(made.said);
+                Ok(created) => {
+                    route.part_of = route.part_of.or(created.released.release);
+                    done.push(created.message);
                 }
                 Err(error) => {
                     done.push(format!("{} {}: {error}", copy.kind.as_str(), copy.name));
-                    return Err(Failure::NotDone(done.join("\n")));
+                    return Err(Failure::Failed(done.join("\n")));
                 }
             }
         }
@@ -239,20 +247,21 @@ impl Promotion {
 pub(crate) async fn adapt_content_to_target(
     context: &mut Context,
     from: &str,
-    to: client::Key<'_>,
+    to: client::ResourceKey<'_>,
     content: String,
 ) -> Result<String, Failure> {
     let (namespace, group, _) = to;
-    let is_off = |summary: &Summary| {
+    let is_off = |summary: &McpServerSummary| {
         summary
             .0
             .get(mcp::ENABLED_FIELD)
             .is_some_and(|enabled| *enabled == false)
     };
     if group == mcp::MCP_SUMMARY_GROUP
-        && let Some(there) = context.client.config(to).await?
-        && Summary::read(there.content.as_bytes()).is_some_and(|there| is_off(&there))
-        && let Some(mut summary) = Summary::read(content.as_bytes()).filter(|summary| !is_off(summary))
+        && let Some(there) = context.client.get_config(to).await?
+        && McpServerSummary::parse(there.content.as_bytes()).is_some_and(|there| is_off(&there))
+        && let Some(mut summary) =
+            McpServerSummary::parse(content.as_bytes()).filter(|summary| !is_off(summary))
     {
         summary.0.insert(mcp::ENABLED_FIELD.to_owned(), false.into());
         return Ok(summary.to_config_content());

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use engine::settings::host_port;
+use engine::settings::parse_host_port;
 
 /// `rnacos cluster …`
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -11,7 +11,7 @@ pub struct ClusterCommand {
     #[command(subcommand)]
     pub action: ClusterAction,
     /// gRPC address (HTTP port + 1000) of any member [default: RNACOS_RAFT_NODE_ADDR, then RNACOS_RAFT_JOIN_ADDR].
-    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = host_port)]
+    #[arg(long, value_name = "HOST:PORT", global = true, value_parser = parse_host_port)]
     pub at: Option<String>,
     /// Print JSON.
     #[arg(long, global = true)]
@@ -33,7 +33,7 @@ pub enum ClusterAction {
         #[arg(value_parser = clap::value_parser!(u64).range(1..))]
         id: u64,
         /// gRPC address of the node.
-        #[arg(value_parser = host_port)]
+        #[arg(value_parser = parse_host_port)]
         address: String,
     },
     /// Remove a node from the cluster, even if it is down or is the leader.
@@ -65,7 +65,8 @@ pub(crate) enum RecoverCommand {
     /// Restore a quarantined log and state from the aside/ directory.
     #[command(alias = "put-back")]
     Unquarantine {
-        /// Names of the log and state in aside/, such as 000001-wal. Defaults to the newest log and the newest state.
+        /// Names of the log and state directories in the quarantine directory aside/, such as 000001-wal. Defaults to
+        /// the newest log and the newest state.
         #[arg(value_name = "NAME", num_args = 0..=2)]
         names: Vec<String>,
         /// Do not ask for confirmation.

@@ -5,8 +5,8 @@ use std::time::Duration;
 use clap::{Args, Subcommand};
 
 use super::config::NamespacedGroup;
-use super::server::Server;
-use engine::settings::{host_port, interval};
+use super::server::ConnectionArgs;
+use engine::settings::{parse_host_port, parse_interval};
 
 /// The key of a service.
 #[derive(Clone, Debug, PartialEq, Eq, Args)]
@@ -34,31 +34,32 @@ pub(crate) enum ServiceCommand {
         )]
         namespace: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the instances of a service.
     Get {
         #[command(flatten)]
         name: ServiceName,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show the callers of a service, and the services and configs that its instances use.
     Callers {
         #[command(flatten)]
         name: ServiceName,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// List the services that lost their last instance in the past 24 hours without a deregistration.
     Lost {
-        /// Instead, remove the instances that are being kept because their proxy failed.
+        /// Instead of listing services, remove the instances that were retained after a proxy failure disconnected
+        /// their clients.
         #[arg(long)]
         drop: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Watch the instances of a service and print each change.
     Watch {
@@ -68,14 +69,14 @@ pub(crate) enum ServiceCommand {
         #[arg(long, value_name = "NUMBER")]
         count: Option<u64>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Register a persistent instance, which remains until it is deregistered.
     Register {
         #[command(flatten)]
         name: ServiceName,
         /// Address of the instance.
-        #[arg(value_name = "IP:PORT", value_parser = host_port)]
+        #[arg(value_name = "IP:PORT", value_parser = parse_host_port)]
         address: String,
         /// Load-balancing weight, relative to the other instances.
         #[arg(long, default_value = "1")]
@@ -84,19 +85,19 @@ pub(crate) enum ServiceCommand {
         #[arg(long = "metadata", value_name = "KEY=VALUE")]
         metadata: Vec<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Deregister a persistent instance.
     Deregister {
         #[command(flatten)]
         name: ServiceName,
         /// Address of the instance.
-        #[arg(value_name = "IP:PORT", value_parser = host_port)]
+        #[arg(value_name = "IP:PORT", value_parser = parse_host_port)]
         address: String,
         #[command(flatten)]
-        existence: super::Existence,
+        existence: super::MustExistFlag,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -122,7 +123,7 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Take all instances of a machine offline. They remain registered, but receive no traffic.
     #[command(alias = "take-out")]
@@ -130,13 +131,13 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         /// Bring the instances back online after this duration, for example 30m or 2h.
-        #[arg(long = "for", value_name = "TIME", value_parser = interval)]
+        #[arg(long = "for", value_name = "TIME", value_parser = parse_interval)]
         time: Option<Duration>,
         /// Do not ask for confirmation, even if a service has no other instance.
         #[arg(short, long)]
         yes: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Bring all instances of a machine back online.
     #[command(alias = "put-back")]
@@ -144,7 +145,7 @@ pub(crate) enum MachineCommand {
         /// IP address of the machine, or IP:PORT of an instance.
         address: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -153,7 +154,7 @@ pub(crate) enum NamespaceCommand {
     /// List all namespaces.
     Ls {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Create a namespace.
     Add {
@@ -166,7 +167,7 @@ pub(crate) enum NamespaceCommand {
         #[arg(long, default_value = "", hide_default_value = true)]
         description: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show or set how configs with syntax errors are handled.
     ///
@@ -181,7 +182,7 @@ pub(crate) enum NamespaceCommand {
         #[arg(long, value_name = "PATTERN=MODE", requires = "mode")]
         except: Vec<String>,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Show or set the number of approvals required for config changes.
     ///
@@ -200,14 +201,14 @@ pub(crate) enum NamespaceCommand {
         #[command(flatten)]
         more: ApprovalRuleOptions,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Delete a namespace. Its configs and services are kept, and clients can still use them.
     Rm {
         /// ID of the namespace.
         id: String,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
@@ -217,10 +218,11 @@ pub(crate) struct ApprovalRuleOptions {
     /// Also apply the rule to MCP servers, agents, prompts and skills.
     #[arg(long, requires = "count", conflicts_with_all = ["of_group", "of_name"])]
     pub(crate) with_ai: bool,
-    /// Propose the rule, with this reason. Relaxing a rule requires approval from other administrators.
+    /// Submit the approval rule as a proposal, with this reason. Relaxing a rule requires approval from other
+    /// administrators.
     #[arg(long, value_name = "REASON", requires = "count")]
     pub(crate) propose: Option<String>,
-    /// Relax the rule without approvals. Requires the role `ROLE_EMERGENCY`.
+    /// Relax the approval rule without approvals. Requires the role `ROLE_EMERGENCY`.
     #[arg(long, value_name = "REASON", requires = "count", conflicts_with = "propose")]
     pub(crate) emergency: Option<String>,
 }

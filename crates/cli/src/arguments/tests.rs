@@ -3,12 +3,12 @@
 use super::cluster::ClusterAction;
 use super::*;
 
-fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed, Refusal> {
+fn parse_args(arguments: &[&str], environment: &[(&str, &str)]) -> Result<ParsedCommandLine, ArgumentsError> {
     let all = std::iter::once("rnacos").chain(arguments.iter().copied());
     let environment = environment
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()));
-    read(
+    parse_command_line(
         all,
         environment.collect(),
         |_| Err(io::ErrorKind::NotFound.into()),
@@ -16,16 +16,17 @@ fn invoke(arguments: &[&str], environment: &[(&str, &str)]) -> Result<Parsed, Re
 }
 
 fn help(arguments: &[&str]) -> String {
-    match invoke(arguments, &[]) {
-        Err(Refusal::CommandLine(help)) => help.to_string(),
+    match parse_args(arguments, &[]) {
+        Err(ArgumentsError::CommandLine(help)) => help.to_string(),
         other => panic!("help expected, got {other:?}"),
     }
 }
 
-/// `clap` checks this only with its debug assertions, and this workspace builds its dependencies without them.
+/// `clap` detects duplicate flags only with its debug assertions, and this workspace builds its dependencies
+/// without them.
 #[test]
-fn no_command_has_a_flag_twice() {
-    let mut open = vec![grammar()];
+fn no_command_has_duplicate_flags() {
+    let mut open = vec![build_cli()];
     while let Some(command) = open.pop() {
         let mut seen = std::collections::BTreeSet::new();
         for flag in command.get_arguments() {
@@ -44,26 +45,26 @@ fn no_command_has_a_flag_twice() {
 }
 
 #[test]
-fn the_help_of_dev_offers_no_settings_file() {
+fn dev_help_omits_env_file_flag() {
     assert!(!help(&["dev", "--help"]).contains("--env-file"));
 }
 
 #[test]
-fn recover_takes_settings_before_and_behind_it() {
-    let behind = invoke(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
+fn settings_flags_are_accepted_before_and_after_recover() {
+    let behind = parse_args(&["recover", "accept-loss", "--yes", "--data-dir", "x"], &[]).unwrap();
     let accept_loss = RecoverCommand::AcceptLoss { yes: true };
     assert_eq!(
         behind.action,
-        Action::Run(Command::Recover(Local {
+        Action::Run(Command::Recover(DataDirCommand {
             command: accept_loss,
             json: false
         }))
     );
     assert_eq!(behind.loaded.settings.storage.dir, Path::new("x"));
-    let before = invoke(&["--data-dir", "y", "recover", "inspect"], &[]).unwrap();
+    let before = parse_args(&["--data-dir", "y", "recover", "inspect"], &[]).unwrap();
     assert_eq!(
         before.action,
-        Action::Run(Command::Recover(Local {
+        Action::Run(Command::Recover(DataDirCommand {
             command: RecoverCommand::Inspect,
             json: false
         }))
@@ -72,17 +73,17 @@ fn recover_takes_settings_before_and_behind_it() {
 }
 
 #[test]
-fn without_a_command_the_server_runs_or_the_settings_are_printed() {
-    assert_eq!(invoke(&[], &[]).unwrap().action, Action::Serve);
-    let invocation = invoke(&["--print-settings", "--http-port", "1"], &[]).unwrap();
+fn no_subcommand_runs_server_or_prints_settings() {
+    assert_eq!(parse_args(&[], &[]).unwrap().action, Action::Serve);
+    let invocation = parse_args(&["--print-settings", "--http-port", "1"], &[]).unwrap();
     assert_eq!(invocation.action, Action::PrintSettings);
     assert!(invocation.loaded.printed.contains("RNACOS_HTTP_PORT=1  # flag\n"));
 }
 
 #[test]
-fn cluster_commands_are_read() {
+fn cluster_commands_are_parsed() {
     let env = [("RNACOS_CLUSTER_TOKEN", "hunter22")];
-    let parsed = |arguments: &[&str]| match invoke(arguments, &env).unwrap().action {
+    let parsed = |arguments: &[&str]| match parse_args(arguments, &env).unwrap().action {
         Action::Run(Command::Cluster(command)) => command,
         other => panic!("{other:?}"),
     };
@@ -111,22 +112,22 @@ fn cluster_commands_are_read() {
         &["cluster", "status", "--at", "nowhere"],
     ] {
         assert!(
-            matches!(invoke(wrong, &[]), Err(Refusal::CommandLine(_))),
+            matches!(parse_args(wrong, &[]), Err(ArgumentsError::CommandLine(_))),
             "{wrong:?}"
         );
     }
 }
 
 #[test]
-fn lists_have_two_names() {
+fn ls_is_alias_of_list() {
     for command in ["user", "role", "permission"] {
-        let [long, short] = ["list", "ls"].map(|list| invoke(&[command, list], &[]).unwrap().action);
+        let [long, short] = ["list", "ls"].map(|list| parse_args(&[command, list], &[]).unwrap().action);
         assert_eq!(long, short);
     }
 }
 
 #[test]
-fn help_names_every_setting() {
+fn help_lists_every_setting() {
     let help = help(&["--help"]);
     for setting in SETTINGS {
         assert!(
@@ -139,7 +140,7 @@ fn help_names_every_setting() {
 }
 
 #[test]
-fn help_of_a_subcommand_is_about_it() {
+fn subcommand_help_shows_only_relevant_flags() {
     let status = help(&["cluster", "status", "--help"]);
     let at = |part: &str| {
         status
@@ -157,23 +158,23 @@ fn help_of_a_subcommand_is_about_it() {
     assert!(help(&["help", "cluster", "status"]).contains("--at"));
 }
 
-/// An environment variable for commands is not an error in the environment of a server.
+/// The server must not report the environment variables of CLI commands as unknown settings.
 #[test]
-fn the_server_knows_the_variables_of_the_commands() {
-    fn variables(command: &clap::Command, found: &mut Vec<String>) {
+fn server_accepts_cli_environment_variables() {
+    fn collect_env_vars(command: &clap::Command, found: &mut Vec<String>) {
         let names = command.get_arguments().filter_map(Arg::get_env);
         found.extend(names.map(|name| name.to_string_lossy().into_owned()));
         command
             .get_subcommands()
-            .for_each(|command| variables(command, found));
+            .for_each(|command| collect_env_vars(command, found));
     }
     let mut names = Vec::new();
-    variables(&grammar(), &mut names);
+    collect_env_vars(&build_cli(), &mut names);
     assert!(names.contains(&"RNACOS_URL".to_owned()), "{names:?}");
     names.sort();
     names.dedup();
     for name in names {
-        let warnings = invoke(&[], &[(&name, "x")]).unwrap().loaded.warnings;
+        let warnings = parse_args(&[], &[(&name, "x")]).unwrap().loaded.warnings;
         assert!(
             !warnings.iter().any(|warning| warning.contains(&name)),
             "{warnings:?}"
@@ -183,19 +184,19 @@ fn the_server_knows_the_variables_of_the_commands() {
 
 fn help_output(arguments: &[&str]) -> String {
     let arguments = ["rnacos"].iter().chain(arguments).copied();
-    match read(
+    match parse_command_line(
         arguments,
         BTreeMap::new(),
         |_| Err(io::ErrorKind::NotFound.into()),
     ) {
-        Err(Refusal::CommandLine(error)) if !error.use_stderr() => error.to_string(),
+        Err(ArgumentsError::CommandLine(error)) if !error.use_stderr() => error.to_string(),
         other => panic!("no help: {other:?}"),
     }
 }
 
 #[test]
 fn short_help_lists_every_command_in_60_lines() {
-    let (short, program) = (help_output(&["-h"]), grammar());
+    let (short, program) = (help_output(&["-h"]), build_cli());
     assert!(short.lines().count() <= 60, "{short}");
     for command in program.get_subcommands() {
         let name = command.get_name();
@@ -217,7 +218,7 @@ fn short_help_lists_every_command_in_60_lines() {
 
 #[test]
 fn synonyms_and_old_names_select_same_command() {
-    let program = grammar();
+    let program = build_cli();
     for group in program.get_subcommands() {
         for names in SYNONYMS {
             let found = names

@@ -2,7 +2,7 @@
 
 use clap::{Args, Subcommand};
 
-use super::server::Server;
+use super::server::ConnectionArgs;
 
 /// `rnacos webhook …`
 #[derive(Clone, Debug, PartialEq, Eq, Subcommand)]
@@ -10,22 +10,22 @@ pub(crate) enum WebhookCommand {
     /// List the webhooks, and whether their receivers accept messages.
     Ls {
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Add a webhook and print its signing secret, which is shown only once.
     Add {
         /// URL of the receiver.
         address: String,
         #[command(flatten)]
-        change: HookArguments,
+        change: WebhookOptions,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Update a webhook.
     ///
     /// Options that are not specified keep their values, but the filter is replaced as a whole.
     Set {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         /// New URL of the receiver.
         #[arg(long)]
@@ -34,39 +34,39 @@ pub(crate) enum WebhookCommand {
         #[arg(long, value_name = "BOOL")]
         on: Option<bool>,
         #[command(flatten)]
-        change: HookArguments,
+        change: WebhookOptions,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Send a test message and print the response of the receiver.
     Test {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Resume delivery after the server has stopped retrying.
     Resume {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
-        /// Skip the pending changes. The next message reports how many were skipped.
+        /// Skip the undelivered change events. The next message reports how many were skipped.
         #[arg(long)]
         skip: bool,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
     /// Delete a webhook.
     Rm {
-        /// Number of the webhook, from `rnacos webhook ls`.
+        /// ID of the webhook, from `rnacos webhook ls`.
         number: u32,
         #[command(flatten)]
-        server: Server,
+        server: ConnectionArgs,
     },
 }
 
 /// The options of a webhook: its name, its event filter and its message format.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Args)]
-pub(crate) struct HookArguments {
+pub(crate) struct WebhookOptions {
     /// Name of the webhook [default: the host of the address].
     #[arg(long)]
     pub(crate) name: Option<String>,

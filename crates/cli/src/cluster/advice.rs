@@ -23,8 +23,8 @@ pub(super) fn membership_source_message(base: &StatusReport, is_explained: bool)
     )
 }
 
-/// Explains why there is no leader, if the reports show the cause, and what to do. `base` is the node whose membership
-/// is used. Empty if the nodes could elect a leader.
+/// Explains why there is no leader and what to do, if the status reports show the cause. `base` is the node
+/// whose membership is used. Returns no advice if the nodes can elect a leader.
 pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> Vec<String> {
     let configuration = &base.status.configuration;
     let report_of = |id| {
@@ -32,13 +32,13 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
         found.and_then(|(_, report)| report.as_ref().ok())
     };
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
-    if let Some(reason) = heard().find_map(|report| report.left_behind.as_ref()) {
+    if let Some(reason) = heard().find_map(|report| report.recovered_peer_warning.as_ref()) {
         return vec![format!("this cluster was abandoned: {reason}")];
     }
     if let Some(follower) = heard().find(|report| report.status.leader.is_some()) {
         return vec![unreachable_leader_advice(follower, reports)];
     }
-    if configuration.has_quorum(|id| report_of(id).is_some_and(has_effective_vote)) {
+    if configuration.has_quorum(|id| report_of(id).is_some_and(counts_toward_quorum)) {
         return Vec::new();
     }
     let missing: Vec<(NodeId, &StatusError)> = reports
@@ -62,9 +62,9 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
     if configuration.has_quorum(|id| report_of(id).is_some()) {
         let doubtful = configuration.voters.iter().copied();
         let doubtful: Vec<NodeId> = doubtful
-            .filter(|id| report_of(*id).is_some_and(|report| !has_effective_vote(report)))
+            .filter(|id| report_of(*id).is_some_and(|report| !counts_toward_quorum(report)))
             .collect();
-        return vec![suspect_members_advice(&doubtful, &silent)];
+        return vec![possible_data_loss_advice(&doubtful, &silent)];
     }
     let best = heard().max_by_key(|report| (report.status.committed, report.status.last));
     let best = best.map_or(&base.identity, |report| &report.identity);
@@ -78,10 +78,11 @@ pub(super) fn no_leader_advice(base: &StatusReport, reports: &MemberReports) -> 
             base.identity.node_id
         ),
         format!(
-            "only if their data is permanently lost: 1. stop all nodes; 2. on node {id}, which has the most recent \
-             data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start node {id}; 4. empty \
-             the data directory of every other node and start it with RNACOS_RAFT_JOIN_ADDR={address}. Never start a \
-             node from an old data directory again (docs/operations/runbooks/majority-lost.md)"
+            "only if the data of the missing nodes is permanently lost: 1. stop all nodes; 2. on node {id}, which \
+             has the most recent data, run `rnacos recover inspect`, then `rnacos recover force-single`; 3. start \
+             node {id}; 4. empty the data directory of every other node and start it with \
+             RNACOS_RAFT_JOIN_ADDR={address}. Never start a node from an old data directory again \
+             (docs/operations/runbooks/majority-lost.md)"
         ),
     ]
 }
@@ -91,7 +92,8 @@ fn is_wiped_for_repair(report: &StatusReport) -> bool {
     report.status.suspicion.is_some() && report.status.last == Index(0)
 }
 
-/// Advice for the case that members have discarded their data for a repair and the others are not a majority.
+/// Returns advice for when members have discarded their data for a repair and the remaining members have no
+/// quorum.
 fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<String> {
     let heard = || reports.iter().filter_map(|(_, report)| report.as_ref().ok());
     let emptied = format_node_ids(
@@ -107,7 +109,7 @@ fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<Strin
         let id = report.identity.node_id;
         if !is_wiped_for_repair(report) {
             sentences.push(format!(
-                "node {id} still has its state, and its last log index is {}",
+                "node {id} still has its state tables, and its last log index is {}",
                 report.status.last
             ));
         }
@@ -127,7 +129,8 @@ fn wiped_members_advice(reports: &MemberReports, silent: &[NodeId]) -> Vec<Strin
     sentences
 }
 
-/// Advice for the case that a follower is in contact with a leader that this command cannot reach. No data is lost.
+/// Returns advice for when a follower is in contact with a leader that this command cannot reach. No data is
+/// lost.
 fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -> String {
     let id = follower.identity.node_id;
     let missing = reports.iter().filter_map(|(member, report)| {
@@ -142,12 +145,12 @@ fn unreachable_leader_advice(follower: &StatusReport, reports: &MemberReports) -
 }
 
 /// Whether the node's vote counts towards a majority.
-fn has_effective_vote(report: &StatusReport) -> bool {
+fn counts_toward_quorum(report: &StatusReport) -> bool {
     report.status.suspicion.is_none() && report.failure.is_none()
 }
 
-/// Advice for the case that the nodes whose votes count are not a majority.
-fn suspect_members_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
+/// Returns advice for when there is no quorum without the members that may have lost data.
+fn possible_data_loss_advice(doubtful: &[NodeId], silent: &[NodeId]) -> String {
     let runbook = "follow docs/operations/runbooks/machines-rolled-back.md";
     let doubtful = format_node_ids(doubtful.iter().copied());
     let cause = format!(
@@ -174,16 +177,16 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
     let missing: Vec<_> = voters
         .filter_map(|(member, report)| Some((member, report.as_ref().err()?)))
         .collect();
-    let mut kinds: Vec<StatusErrorKind> = missing.iter().map(|(_, why)| why.kind).collect();
+    let mut kinds: Vec<StatusErrorKind> = missing.iter().map(|(_, reason)| reason.kind).collect();
     kinds.sort_unstable();
     kinds.dedup();
     let mut sentences = Vec::new();
     for kind in kinds {
-        let of_kind: Vec<_> = missing.iter().filter(|(_, why)| why.kind == kind).collect();
+        let of_kind: Vec<_> = missing.iter().filter(|(_, reason)| reason.kind == kind).collect();
         let ids = format_node_ids(of_kind.iter().map(|(member, _)| member.id));
-        let details = of_kind.first().map_or("", |(_, why)| &why.sentence);
+        let details = of_kind.first().map_or("", |(_, reason)| &reason.details);
         sentences.push(match kind {
-            StatusErrorKind::Silent => format!("node {ids} is not responding ({details}); start it with its existing data"),
+            StatusErrorKind::Unreachable => format!("node {ids} is not responding ({details}); start it with its existing data"),
             StatusErrorKind::Busy => format!("node {ids} is starting or stopping; retry in a few seconds"),
             StatusErrorKind::Token if are_majority => format!(
                 "node {ids} is running but rejects node {own}, which has a different cluster token; set \
@@ -205,7 +208,7 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
             }
         });
     }
-    if are_majority && let Some((member, _)) = missing.iter().find(|(_, why)| why.kind.is_rejection()) {
+    if are_majority && let Some((member, _)) = missing.iter().find(|(_, reason)| reason.kind.is_rejection()) {
         sentences.push(format!(
             "the other nodes form a quorum, so the cluster is probably working without node {own}; query one of \
              them, using its cluster token (`rnacos cluster status --at {}`)",
@@ -215,9 +218,9 @@ fn rejecting_nodes_advice(base: &StatusReport, reports: &MemberReports, are_majo
     sentences
 }
 
-/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a leader,
-/// and only then is it known to be current. If the missing leader has already been explained (`is_explained`), members
-/// that are only affected by that get no advice.
+/// Returns advice for one member; `None` if it has no problem. `leads` is true if the membership comes from a
+/// leader, and only then is it known to be current. If the missing leader has already been explained
+/// (`is_explained`), members with no other problem get no advice.
 pub(super) fn member_advice(
     member: &MemberView,
     report: &Result<StatusReport, StatusError>,
@@ -246,10 +249,10 @@ pub(super) fn member_advice(
     if report.replica_state == Some(ReplicaState::Lagging) {
         let step = match report.space {
             DiskSpaceLevel::Ample => {
-                "see its log for the cause, and check its disk and its network connection to the leader"
+                "check the node's log, its disk and its network connection to the leader"
             }
             DiskSpaceLevel::Low | DiskSpaceLevel::Critical => {
-                "it is low on disk space; free up space on its data volume"
+                "the node is low on disk space; free up space on its data volume"
             }
         };
         return Some(format!(
@@ -268,11 +271,11 @@ pub(super) fn member_advice(
 
 fn missing_member_advice(id: u64, obstacle: &StatusError, leads: bool) -> String {
     match obstacle.kind {
-        StatusErrorKind::Silent if leads => format!(
+        StatusErrorKind::Unreachable if leads => format!(
             "node {id} is not responding ({obstacle}); start it. If its data is lost, run `rnacos cluster remove \
              {id}`, then start it with an empty data directory and RNACOS_RAFT_JOIN_ADDR set to another member"
         ),
-        StatusErrorKind::Silent => format!("node {id} is not responding ({obstacle}); start it"),
+        StatusErrorKind::Unreachable => format!("node {id} is not responding ({obstacle}); start it"),
         StatusErrorKind::Busy => format!("node {id} is starting or stopping; retry in a few seconds"),
         StatusErrorKind::Token => format!(
             "node {id} is running but has a different cluster token; set its RNACOS_CLUSTER_TOKEN to the token of \

@@ -21,7 +21,7 @@ const DIAL_TIMEOUT: Duration = Duration::from_secs(2);
 /// Timeout for a status query.
 const STATUS_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// Timeout for one attempt at a change. The called node works on it for up to 10 s.
+/// Timeout for one attempt at a cluster change. The server itself waits for up to 10 s.
 const CHANGE_ATTEMPT_TIMEOUT: Duration = Duration::from_secs(12);
 
 /// Overall timeout for finding a leader and retrying a change. Long enough for several elections.
@@ -35,26 +35,29 @@ pub(super) const RETRY_DELAY: Duration = Duration::from_millis(200);
 pub(super) struct ClusterAdminClient {
     credentials: Credentials,
     /// Addresses of members from the command line or the settings, in the order in which they are tried.
-    doors: Vec<String>,
+    seed_addresses: Vec<String>,
 }
 
-/// The leader's response to a change.
+/// The leader's response to a membership change or leadership transfer.
 #[derive(Debug)]
 pub(super) enum LeaderResponse {
     /// The change was applied.
     Done,
     /// The change was rejected permanently. `maybe_done` is set if an earlier attempt of this command got no response,
     /// in which case that attempt may have succeeded and caused the rejection.
-    Refused {
-        refused: CallRejection,
+    Rejected {
+        rejection: CallRejection,
         maybe_done: bool,
     },
 }
 
 impl ClusterAdminClient {
-    pub(super) fn new(token: ClusterToken, doors: Vec<String>) -> ClusterAdminClient {
-        let credentials = Credentials::new(token, CallerKind::Operator, Identity::operator());
-        ClusterAdminClient { credentials, doors }
+    pub(super) fn new(token: ClusterToken, seed_addresses: Vec<String>) -> ClusterAdminClient {
+        let credentials = Credentials::new(token, CallerKind::Operator, Identity::for_cli_command());
+        ClusterAdminClient {
+            credentials,
+            seed_addresses,
+        }
     }
 
     /// Sends an RPC to the node at `address`.
@@ -75,39 +78,39 @@ impl ClusterAdminClient {
         address: &str,
         target: ExpectedPeer,
     ) -> Result<StatusReport, StatusError> {
-        let (kind, sentence) = match self.call(address, target, &Call::Status, STATUS_TIMEOUT).await {
+        let (kind, details) = match self.call(address, target, &Call::Status, STATUS_TIMEOUT).await {
             Ok(CallReply::Status(report)) => return Ok(*report),
-            Ok(CallReply::Refused(refused)) => (StatusErrorKind::Busy, refused.sentence),
+            Ok(CallReply::Refused(rejected)) => (StatusErrorKind::Busy, rejected.sentence),
             Ok(_) => (
                 StatusErrorKind::Version,
-                "unexpected response; check that the versions are compatible".to_owned(),
+                "unexpected status response; check that the CLI and server are compatible".to_owned(),
             ),
             Err(error) => return Err(StatusError::from(error)),
         };
-        Err(StatusError { kind, sentence })
+        Err(StatusError { kind, details })
     }
 
     /// Returns the status from the first known address that responds.
-    pub(super) async fn first_status(&self) -> Result<StatusReport, Failure> {
+    pub(super) async fn status_from_any_seed(&self) -> Result<StatusReport, Failure> {
         let mut obstacles = Vec::new();
-        for address in &self.doors {
+        for address in &self.seed_addresses {
             match self.status(address, ExpectedPeer::default()).await {
                 Ok(report) => return Ok(report),
                 Err(obstacle) => obstacles.push((address, obstacle)),
             }
         }
         // A rejection is more informative than no response.
-        let refusal = obstacles.iter().find(|(_, why)| why.kind.is_rejection());
-        Err(Failure::NotDone(match refusal {
-            Some((address, why)) if why.kind == StatusErrorKind::Token => format!(
+        let rejection = obstacles.iter().find(|(_, reason)| reason.kind.is_rejection());
+        Err(Failure::Failed(match rejection {
+            Some((address, reason)) if reason.kind == StatusErrorKind::Token => format!(
                 "the node at {address} rejected the cluster token; set RNACOS_CLUSTER_TOKEN to the node's token, or \
                  use its settings file with -e FILE"
             ),
-            Some((address, why)) => {
-                format!("the node at {address} is running but did not return its status: {why}")
+            Some((address, reason)) => {
+                format!("the node at {address} is running but did not return its status: {reason}")
             }
             None => {
-                let details: Vec<String> = obstacles.iter().map(|(_, why)| why.to_string()).collect();
+                let details: Vec<String> = obstacles.iter().map(|(_, reason)| reason.to_string()).collect();
                 format!(
                     "no member is responding: {}. Specify a running member with --at HOST:PORT, using its gRPC port \
                      (HTTP port + 1000)",
@@ -121,54 +124,57 @@ impl ClusterAdminClient {
     /// gets a response or [`OPERATION_TIMEOUT`] has elapsed.
     pub(super) async fn call_leader(&self, call: &Call) -> Result<LeaderResponse, Failure> {
         let deadline = clock::now() + OPERATION_TIMEOUT;
-        let mut search = LeaderSearch::new(&self.doors);
+        let mut search = LeaderSearch::new(&self.seed_addresses);
         let mut maybe_done = false;
         loop {
-            let address = search.next().await;
+            let address = search.next_address().await;
             match self
                 .call(&address, ExpectedPeer::default(), call, CHANGE_ATTEMPT_TIMEOUT)
                 .await
             {
                 Ok(CallReply::Done(_)) => return Ok(LeaderResponse::Done),
-                Ok(CallReply::Refused(refused)) => match &refused.why {
+                Ok(CallReply::Refused(rejection)) => match &rejection.reason {
                     CallRejectionReason::NotLeader(Some(leader)) => search.follow_redirect(leader),
-                    CallRejectionReason::NotLeader(None) => search.record_error(refused.sentence),
+                    CallRejectionReason::NotLeader(None) => search.record_error(rejection.sentence),
                     CallRejectionReason::Unavailable => {
-                        // This case includes changes whose result is unknown to the leader.
+                        // The leader may not know whether the change was applied.
                         maybe_done = true;
-                        search.record_error(refused.sentence);
+                        search.record_error(rejection.sentence);
                     }
                     CallRejectionReason::Core(_)
                     | CallRejectionReason::NotAllowed
                     | CallRejectionReason::UnknownCall => {
-                        return Ok(LeaderResponse::Refused { refused, maybe_done });
+                        return Ok(LeaderResponse::Rejected {
+                            rejection,
+                            maybe_done,
+                        });
                     }
                 },
                 Ok(_) => search.record_error(format!("unexpected response from {address}")),
                 Err(error) => {
-                    maybe_done |= matches!(error, CallError::Unanswered { .. });
+                    maybe_done |= matches!(error, CallError::NoResponse { .. });
                     search.record_error(with_causes(&error));
                 }
             }
             if clock::now() >= deadline {
                 return Err(search.timeout_failure(maybe_done));
             }
-            if search.hint.is_none() && !search.has_met {
-                self.learn_members(&mut search).await;
+            if search.hint.is_none() && !search.has_member_list {
+                self.discover_members(&mut search).await;
             }
         }
     }
 
-    /// Waits until the leader's status satisfies `is_it`, and returns it.
+    /// Waits until the leader's status satisfies the predicate, and returns that status.
     pub(super) async fn wait_for_leader_status(
         &self,
         what: &str,
         is_it: impl Fn(&StatusReport) -> bool,
     ) -> Result<StatusReport, Failure> {
         let deadline = clock::now() + OPERATION_TIMEOUT;
-        let mut search = LeaderSearch::new(&self.doors);
+        let mut search = LeaderSearch::new(&self.seed_addresses);
         loop {
-            let address = search.next().await;
+            let address = search.next_address().await;
             match self.status(&address, ExpectedPeer::default()).await {
                 Ok(report) => {
                     search.add_members(&report);
@@ -181,21 +187,21 @@ impl ClusterAdminClient {
                         None => search.record_error("no leader is known".to_owned()),
                     }
                 }
-                Err(obstacle) => search.record_error(obstacle.sentence),
+                Err(obstacle) => search.record_error(obstacle.details),
             }
             if clock::now() >= deadline {
                 return Err(Failure::Unknown(format!(
                     "{what} within {} s ({}); check `rnacos cluster status` and run the command again",
                     OPERATION_TIMEOUT.as_secs(),
-                    search.last_obstacle
+                    search.last_error
                 )));
             }
         }
     }
 
-    /// Adds all members to the search, so that the leader can still be found if the first node fails.
-    async fn learn_members(&self, search: &mut LeaderSearch) {
-        for address in search.known.clone() {
+    /// Adds all members to the addresses to try, so that the leader can still be found if the first node fails.
+    async fn discover_members(&self, search: &mut LeaderSearch) {
+        for address in search.addresses.clone() {
             if let Ok(report) = self.status(&address, ExpectedPeer::default()).await {
                 search.add_members(&report);
                 return;
@@ -207,17 +213,17 @@ impl ClusterAdminClient {
 /// Selects the next node to call: the one reported to be the leader, otherwise all known members in turn.
 struct LeaderSearch {
     /// Known addresses. Never empty.
-    known: Vec<String>,
-    /// Number of addresses from `known` that were tried in round-robin order.
-    turn: usize,
+    addresses: Vec<String>,
+    /// Number of addresses that were tried so far in round-robin order.
+    attempts: usize,
     /// Address reported to be the leader's. It is tried next, without a pause.
     hint: Option<String>,
     /// Number of consecutive redirects followed. Limited, because two nodes that report each other as the leader would
     /// cause a busy loop.
-    hops: usize,
-    last_obstacle: String,
+    redirects: usize,
+    last_error: String,
     /// Whether the member list was read from a status response, and not only from the settings.
-    has_met: bool,
+    has_member_list: bool,
 }
 
 const REDIRECTS_MAX: usize = 3;
@@ -225,34 +231,35 @@ const REDIRECTS_MAX: usize = 3;
 impl LeaderSearch {
     fn new(servers: &[String]) -> LeaderSearch {
         LeaderSearch {
-            known: servers.to_vec(),
-            turn: 0,
+            addresses: servers.to_vec(),
+            attempts: 0,
             hint: None,
-            hops: 0,
-            last_obstacle: "no node was contacted".to_owned(),
-            has_met: false,
+            redirects: 0,
+            last_error: "no node was contacted".to_owned(),
+            has_member_list: false,
         }
     }
 
-    /// The next address. Pauses first, except for the first address and for one reported to be the leader's.
-    async fn next(&mut self) -> String {
+    /// Returns the next address to try. Sleeps first, unless this is the first attempt or a redirect to the
+    /// leader.
+    async fn next_address(&mut self) -> String {
         if let Some(hint) = self.hint.take()
-            && self.hops < REDIRECTS_MAX
+            && self.redirects < REDIRECTS_MAX
         {
-            self.hops += 1;
+            self.redirects += 1;
             return hint;
         }
-        self.hops = 0;
-        if self.turn > 0 {
+        self.redirects = 0;
+        if self.attempts > 0 {
             sleep(RETRY_DELAY).await;
         }
-        let place = self.turn % self.known.len().max(1);
-        self.turn += 1;
-        self.known.get(place).cloned().unwrap_or_default()
+        let place = self.attempts % self.addresses.len().max(1);
+        self.attempts += 1;
+        self.addresses.get(place).cloned().unwrap_or_default()
     }
 
     fn follow_redirect(&mut self, leader: &Member) {
-        self.last_obstacle = format!(
+        self.last_error = format!(
             "node {} at {} is reported to be the leader",
             leader.id, leader.address
         );
@@ -260,28 +267,28 @@ impl LeaderSearch {
     }
 
     fn add_members(&mut self, report: &StatusReport) {
-        self.has_met = true;
+        self.has_member_list = true;
         for member in report.status.configuration.members.values() {
-            if !self.known.contains(&member.address) {
-                self.known.push(member.address.clone());
+            if !self.addresses.contains(&member.address) {
+                self.addresses.push(member.address.clone());
             }
         }
     }
 
     /// Pauses and then tries the same address again.
     async fn retry_same_address(&mut self, address: String) {
-        self.last_obstacle = "the operation is in progress".to_owned();
+        self.last_error = "the leader is still processing the cluster change".to_owned();
         sleep(RETRY_DELAY).await;
         self.hint = Some(address);
-        self.hops = 0;
+        self.redirects = 0;
     }
 
     fn record_error(&mut self, obstacle: String) {
-        self.last_obstacle = obstacle;
+        self.last_error = obstacle;
     }
 
     fn timeout_failure(self, maybe_done: bool) -> Failure {
-        let obstacle = self.last_obstacle;
+        let obstacle = self.last_error;
         let within = OPERATION_TIMEOUT.as_secs();
         if maybe_done {
             return Failure::Unknown(format!(
@@ -289,10 +296,10 @@ impl LeaderSearch {
                  cluster status`; it is safe to run the command again"
             ));
         }
-        Failure::NotDone(format!(
+        Failure::Failed(format!(
             "no leader found within {within} s at {} ({obstacle}); nothing was changed. Start enough members for a \
              quorum, or specify a running member with --at HOST:PORT, using its gRPC port (HTTP port + 1000)",
-            self.known.join(", ")
+            self.addresses.join(", ")
         ))
     }
 }
@@ -303,8 +310,8 @@ pub(super) fn reported_leader(report: &StatusReport) -> Option<&Member> {
     report.status.configuration.members.get(&leader)
 }
 
-/// Returns a target that matches only this member of this cluster.
-pub(super) fn exact_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
+/// Returns an RPC target that matches only this member of this cluster.
+pub(super) fn member_rpc_target(report: &StatusReport, id: NodeId) -> ExpectedPeer {
     let member = report.status.configuration.members.get(&id);
     ExpectedPeer {
         cluster_id: report.identity.cluster_id,

@@ -6,10 +6,10 @@ mod release;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::arguments::config::Excluded;
+use crate::arguments::config::ExcludePatterns;
 use crate::config::tree::is_valid_file_name;
 use crate::progress::{Progress, Unit};
-use crate::release::{summary, unchecked_dry_run, unsupported_release_mode_error};
+use crate::release::{local_dry_run_result, release_summary, unsupported_release_mode_error};
 use crate::{CommandResult, Context, Failure};
 use client::{
     Attributes, ClientError, Condition, Config, DATA_KEYS_UNSUPPORTED, ListedConfig, NewConfig,
@@ -54,7 +54,7 @@ impl DesiredConfig {
     }
 
     /// Describes the difference if the content differs from the server's only in invisible characters.
-    fn invisible_difference(&self, there: Option<Md5Hex>) -> Option<&'static str> {
+    fn describe_whitespace_diff(&self, there: Option<Md5Hex>) -> Option<&'static str> {
         let is_there = |text: String| there == Some(Md5::of(text.as_bytes()).hex());
         let with_lf = self.content.replace("\r\n", "\n");
         if is_there(with_lf.clone()) || is_there(with_lf.replace('\n', "\r\n")) {
@@ -68,21 +68,21 @@ impl DesiredConfig {
     }
 }
 
-/// Options for the changes.
+/// Options for planning and publishing a set of config changes.
 #[derive(Clone, Copy)]
 pub(crate) struct PlanOptions<'a> {
     pub(crate) message: &'a str,
     /// If set, all other configs that can be stored in a directory are deleted, except the excluded ones.
-    pub(crate) prune: Option<&'a Excluded>,
-    pub(crate) route: &'a ReleaseOptions,
+    pub(crate) prune: Option<&'a ExcludePatterns>,
+    pub(crate) release_options: &'a ReleaseOptions,
     pub(crate) yes: bool,
 }
 
 /// A config that exists and will be changed.
 struct ChangedConfig {
     desired: DesiredConfig,
-    there: ListedConfig,
-    /// Describes the change if it is not in the content or is invisible.
+    current: ListedConfig,
+    /// Describes a change that only affects attributes or invisible characters.
     note: String,
 }
 
@@ -91,18 +91,18 @@ struct ChangedConfig {
 struct PublishPlan {
     new: Vec<DesiredConfig>,
     changed: Vec<ChangedConfig>,
-    gone: Vec<ListedConfig>,
-    equal: usize,
+    deleted: Vec<ListedConfig>,
+    unchanged_count: usize,
     /// Configs that the server cannot store, with the reason.
-    left_out: Vec<String>,
+    skipped: Vec<String>,
 }
 
 impl PublishPlan {
-    async fn of(
+    async fn build(
         context: &mut Context,
         namespace: &str,
         wanted: Vec<DesiredConfig>,
-        prune: Option<&Excluded>,
+        prune: Option<&ExcludePatterns>,
     ) -> Result<PublishPlan, Failure> {
         let there = context.client.configs_with_attributes(namespace).await?;
         let there = there
@@ -110,11 +110,11 @@ impl PublishPlan {
             .map(|it| ((it.group.to_string(), it.data_id.to_string()), it));
         let mut there: BTreeMap<_, _> = there.collect();
         if let Some(excluded) = prune {
-            excluded.warn_of_unmatched(there.keys());
+            excluded.warn_of_unmatched_patterns(there.keys());
         }
         let firsts: BTreeMap<_, _> = wanted.iter().map(|it| (&it.group, &it.data_id)).collect();
         for (group, data_id) in firsts {
-            crate::hints::warn_of_new_group(
+            crate::typo_hints::warn_of_new_group(
                 group,
                 data_id,
                 there.keys().map(|(group, data_id)| (&**group, &**data_id)),
@@ -130,13 +130,13 @@ impl PublishPlan {
             }
             let listed = there.remove(&(one.group.clone(), one.data_id.clone()));
             if one.attributes.is_encrypted() && !keeps_keys {
-                plan.left_out
+                plan.skipped
                     .push(format!("{}: {DATA_KEYS_UNSUPPORTED}", one.name()));
                 continue;
             }
             match listed {
                 None => plan.new.push(one),
-                Some(listed) => plan.compare(context, namespace, one, listed).await?,
+                Some(listed) => plan.plan_existing_config(context, namespace, one, listed).await?,
             }
         }
         if let Some(excluded) = prune {
@@ -145,57 +145,61 @@ impl PublishPlan {
                     && is_valid_file_name(&it.data_id)
                     && !excluded.contains(&it.group, &it.data_id)
             };
-            plan.gone = there.into_values().filter(can_be_held).collect();
+            plan.deleted = there.into_values().filter(can_be_held).collect();
         }
         Ok(plan)
     }
 
-    /// Records the differences from the existing config.
-    async fn compare(
+    /// Adds a config to the plan according to how it differs from the server's version.
+    async fn plan_existing_config(
         &mut self,
         context: &mut Context,
         namespace: &str,
         desired: DesiredConfig,
-        mut there: ListedConfig,
+        mut current: ListedConfig,
     ) -> Result<(), Failure> {
         let has_attributes = desired.attributes != Attributes::default();
         // Nacos list responses omit some fields.
-        if there.md5.is_none() || (has_attributes && there.attributes.is_none()) {
-            let key = (namespace, there.group.as_str(), there.data_id.as_str());
-            let known = context.client.config(key).await?.unwrap_or_default();
-            there.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
-            there.attributes = Some(Box::new(known.attributes));
+        if current.md5.is_none() || (has_attributes && current.attributes.is_none()) {
+            let key = (namespace, current.group.as_str(), current.data_id.as_str());
+            let known = context.client.get_config(key).await?.unwrap_or_default();
+            current.md5 = Md5::from_hex(&known.md5).map(|md5| md5.hex());
+            current.attributes = Some(Box::new(known.attributes));
         }
-        let has_text = desired.has_same_content(&there);
-        let differences = match &there.attributes {
+        let has_text = desired.has_same_content(&current);
+        let differences = match &current.attributes {
             Some(known) if has_attributes => {
-                desired.attributes.clone().with_fallback(known).differences(known)
+                desired.attributes.clone().with_fallback(known).differing_attribute_names(known)
             }
             _ => Vec::new(),
         };
         if has_text && differences.is_empty() {
-            self.equal += 1;
+            self.unchanged_count += 1;
             return Ok(());
         }
         let has_own_key = desired.attributes.encrypted_data_key.is_some();
-        let is_encrypted = there
+        let is_encrypted = current
             .attributes
             .as_ref()
             .is_some_and(|known| known.is_encrypted());
         let note = if has_text {
             differences.join(", ")
         } else if is_encrypted && !has_own_key {
-            "encrypted by a client; clients will decrypt the new content with the old key".to_owned()
+            "the config is encrypted; clients will decrypt the new content with the old key".to_owned()
         } else {
-            let invisible = desired.invisible_difference(there.md5);
+            let invisible = desired.describe_whitespace_diff(current.md5);
             invisible.unwrap_or_default().to_owned()
         };
-        self.changed.push(ChangedConfig { desired, there, note });
+        self.changed.push(ChangedConfig {
+            desired,
+            current,
+            note,
+        });
         Ok(())
     }
 
     fn write_count(&self) -> usize {
-        self.new.len() + self.changed.len() + self.gone.len()
+        self.new.len() + self.changed.len() + self.deleted.len()
     }
 
     /// Returns one line of text for each planned write.
@@ -209,10 +213,10 @@ impl PublishPlan {
             note => format!("~ {} ({note})\n", it.desired.name()),
         });
         let gone = self
-            .gone
+            .deleted
             .iter()
             .map(|it| format!("- {}/{}\n", it.group, it.data_id));
-        let left_out = self.left_out.iter().map(|it| format!("! {it}\n"));
+        let left_out = self.skipped.iter().map(|it| format!("! {it}\n"));
         new.chain(changed).chain(gone).chain(left_out).collect()
     }
 
@@ -221,11 +225,11 @@ impl PublishPlan {
             "{namespace}: {} new, {} changed, {} deleted, {} unchanged",
             self.new.len(),
             self.changed.len(),
-            self.gone.len(),
-            self.equal
+            self.deleted.len(),
+            self.unchanged_count
         );
-        if !self.left_out.is_empty() {
-            counts.push_str(&format!(", {} skipped", self.left_out.len()));
+        if !self.skipped.is_empty() {
+            counts.push_str(&format!(", {} skipped", self.skipped.len()));
         }
         counts
     }
@@ -237,28 +241,28 @@ impl PublishPlan {
         namespace: &str,
         how: PlanOptions<'_>,
     ) -> Result<Vec<String>, Failure> {
-        let limits = context.client.limits().await?;
-        let mut refused: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
+        let limits = context.client.fetch_limits().await?;
+        let mut rejected: Vec<_> = limits.check_message(how.message).err().into_iter().collect();
         for one in self.new.iter().chain(self.changed.iter().map(|it| &it.desired)) {
-            if let Err(why) = limits.check(&one.content, &one.attributes) {
-                refused.push(format!("{}: {why}", one.name()));
+            if let Err(reason) = limits.check_config(&one.content, &one.attributes) {
+                rejected.push(format!("{}: {reason}", one.name()));
             }
         }
         let published = self.new.iter().chain(self.changed.iter().map(|it| &it.desired));
         let published = published.map(|it| (it.group.as_str(), it.data_id.as_str()));
         let deleted = self
-            .gone
+            .deleted
             .iter()
             .map(|it| (it.group.as_str(), it.data_id.as_str()));
         let written: Vec<_> = published.chain(deleted).collect();
         // A proposal requires only read permission.
-        let written = if how.route.is_proposed {
+        let written = if how.release_options.is_proposed {
             &[]
         } else {
             written.as_slice()
         };
-        let not_allowed = context.client.denied_writes(namespace, written).await?;
-        refused.extend(
+        let not_allowed = context.client.find_unwritable_configs(namespace, written).await?;
+        rejected.extend(
             not_allowed
                 .iter()
                 .map(|(group, data_id)| format!("{group}/{data_id}: no write permission")),
@@ -268,21 +272,21 @@ impl PublishPlan {
             if validate::group(&one.group).is_ok() && validate::data_id(&one.data_id).is_ok() {
                 continue;
             }
-            match context.client.config((namespace, &one.group, &one.data_id)).await {
-                Err(ClientError::Refused(why)) => refused.push(format!("{}: {why}", one.name())),
+            match context.client.get_config((namespace, &one.group, &one.data_id)).await {
+                Err(ClientError::Refused(reason)) => rejected.push(format!("{}: {reason}", one.name())),
                 found => drop(found?),
             }
         }
-        Ok(refused)
+        Ok(rejected)
     }
 
-    /// For servers without releases: applies the changes one by one, and returns the errors. Deletes nothing if a
-    /// config could not be published, because that config may replace a deleted one.
+    /// For servers without the atomic release API: applies the changes one by one, and returns the errors. Deletes
+    /// nothing if a config could not be published, because that config may replace a deleted one.
     async fn apply_one_by_one(self, context: &mut Context, namespace: &str, message: &str) -> Vec<String> {
         let progress = Progress::new(Some(self.write_count() as u64), Unit::Configs);
         let mut failed = Vec::new();
         let new = self.new.into_iter().map(|it| (it, None));
-        let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.there)));
+        let changed = self.changed.into_iter().map(|it| (it.desired, Some(it.current)));
         for (one, there) in new.chain(changed) {
             if let Err(error) =
                 publish_planned_config(context, namespace, &one, there.as_ref(), message).await
@@ -292,12 +296,12 @@ impl PublishPlan {
             progress.step();
         }
         let may_delete = failed.is_empty();
-        for one in self.gone {
+        for one in self.deleted {
             let done = if may_delete {
                 delete_planned_config(context, namespace, &one).await
             } else {
                 Err(ClientError::Refused(
-                    "not deleted because other configs failed to publish".to_owned(),
+                    "config not deleted because other configs failed to publish".to_owned(),
                 ))
             };
             if let Err(error) = done {
@@ -327,7 +331,7 @@ pub(crate) async fn publish_with_messages(
     how: PlanOptions<'_>,
     notes: &str,
 ) -> CommandResult {
-    let plan = PublishPlan::of(&mut context, namespace, wanted, how.prune).await?;
+    let plan = PublishPlan::build(&mut context, namespace, wanted, how.prune).await?;
     execute_plan(context, namespace, plan, how, notes).await
 }
 
@@ -339,7 +343,7 @@ pub(crate) struct RevertPlan {
     /// Configs that did not exist before the release.
     pub(crate) new: Vec<ListedConfig>,
     /// Configs that are not reverted, with the reasons.
-    pub(crate) left_out: Vec<String>,
+    pub(crate) skipped: Vec<String>,
 }
 
 /// Restores configs to their state before a release, and deletes those that the release created.
@@ -349,11 +353,11 @@ pub(crate) async fn revert_release(
     back: RevertPlan,
     how: PlanOptions<'_>,
 ) -> CommandResult {
-    let mut plan = PublishPlan::of(&mut context, namespace, back.before, None).await?;
-    plan.gone = back.new;
-    plan.left_out.extend(back.left_out);
-    if plan.write_count() == 0 && plan.left_out.is_empty() {
-        return Err(Failure::NotDone("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
+    let mut plan = PublishPlan::build(&mut context, namespace, back.before, None).await?;
+    plan.deleted = back.new;
+    plan.skipped.extend(back.skipped);
+    if plan.write_count() == 0 && plan.skipped.is_empty() {
+        return Err(Failure::Failed("nothing to revert: the last release with this message changed nothing; use `rnacos config rollback` to \
              restore a version".to_owned()));
     }
     execute_plan(context, namespace, plan, how, "").await
@@ -368,22 +372,23 @@ async fn execute_plan(
 ) -> CommandResult {
     let (all, mut counts) = (plan.write_count(), plan.format_counts(namespace));
     let shown = format!("{notes}{}", plan.describe());
-    // Servers accept configs in a nonexistent namespace, but then no list shows them.
+    // Servers accept configs in a nonexistent namespace, but then the configs appear under no listed
+    // namespace.
     let is_new = all > 0 && !namespace_exists(&mut context, namespace).await?;
     if is_new {
         let allowed = validate::namespace_id(namespace);
-        allowed.map_err(|why| Failure::NotDone(format!("nothing was changed: {why}")))?;
-        counts.push_str("; the namespace is new");
+        allowed.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
+        counts.push_str("; the namespace does not exist yet");
     }
-    let refused = if all > 0 {
+    let rejected = if all > 0 {
         plan.rejected_changes(&mut context, namespace, how).await?
     } else {
         Vec::new()
     };
-    if !refused.is_empty() {
-        return Err(Failure::NotDone(format!(
+    if !rejected.is_empty() {
+        return Err(Failure::Failed(format!(
             "nothing was changed:\n{}",
-            refused.join("\n")
+            rejected.join("\n")
         )));
     }
     if plan.batch_count() > 1 {
@@ -392,19 +397,20 @@ async fn execute_plan(
             plan.batch_count()
         ));
     }
-    let (route, is_partial) = (how.route, !plan.left_out.is_empty());
+    let (route, is_partial) = (how.release_options, !plan.skipped.is_empty());
     let done = |context: &Context, released: &ReleaseResult| {
-        summary(context, format!("{shown}{counts}"), released, route).with_failure_exit_code(is_partial)
+        release_summary(context, format!("{shown}{counts}"), released, route)
+            .with_failure_exit_code(is_partial)
     };
-    // Validate with the server first, unless the real run would be rejected just as early.
+    // Validate with a server-side dry run first, unless the actual publish would also fail before any prompt or write.
     if route.is_dry_run || is_new || !how.yes || plan.batch_count() > 1 {
         let foreseen = plan
-            .release(&mut context, namespace, how.message, &route.dry_run())
+            .publish_in_batches(&mut context, namespace, how.message, &route.dry_run())
             .await?;
         if all == 0 || route.is_dry_run {
             return Ok(done(
                 &context,
-                &foreseen.map_or_else(|| unchecked_dry_run(route), Ok)?,
+                &foreseen.map_or_else(|| local_dry_run_result(route), Ok)?,
             ));
         }
     } else if all == 0 {
@@ -412,9 +418,9 @@ async fn execute_plan(
     }
     context.confirm_changes(&format!("{shown}{counts}"), how.yes)?;
     if is_new {
-        context.client.add_namespace(namespace, namespace, "").await?;
+        context.client.create_namespace(namespace, namespace, "").await?;
     }
-    match plan.release(&mut context, namespace, how.message, route).await? {
+    match plan.publish_in_batches(&mut context, namespace, how.message, route).await? {
         Some(released) => return Ok(done(&context, &released)),
         None if route.needs_login() => return Err(unsupported_release_mode_error()),
         None => {}
@@ -423,12 +429,12 @@ async fn execute_plan(
     if failed.is_empty() {
         return Ok(done(&context, &ReleaseResult::default()));
     }
-    Err(write_failure(&failed, all))
+    Err(failed_writes_error(&failed, all))
 }
 
 /// Returns the error for a plan of `all` writes. `failed` has one line for each write that failed.
-fn write_failure(failed: &[String], all: usize) -> Failure {
-    Failure::NotDone(format!(
+fn failed_writes_error(failed: &[String], all: usize) -> Failure {
+    Failure::Failed(format!(
         "failed to write {} of {}; it is safe to run the command again:\n{}",
         failed.len(),
         crate::output::format_count(all, "config"),
@@ -456,13 +462,13 @@ async fn prepare_publish(
 ) -> client::Result<(Option<Config>, Attributes)> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
     let changed = |what: &str| ClientError::Conflict(format!("the config was {what} concurrently"));
-    // Read again, because the other attributes must be sent too, and others may have changed them.
+    // Read the config again: the request must include all attributes, and another user may have changed them.
     let known = match planned {
         None => None,
         Some(planned) => {
             let known = context
                 .client
-                .config(key)
+                .get_config(key)
                 .await?
                 .ok_or_else(|| changed("deleted"))?;
             if planned.md5.is_some() && planned.md5() != known.md5 {
@@ -509,7 +515,7 @@ async fn delete_planned_config(
     one: &ListedConfig,
 ) -> client::Result<()> {
     let key = (namespace, one.group.as_str(), one.data_id.as_str());
-    match context.client.config(key).await? {
+    match context.client.get_config(key).await? {
         None => Ok(()),
         Some(there) if one.md5.is_some() && there.md5 != one.md5() => Err(ClientError::Conflict(
             "not deleted because the config was modified concurrently".to_owned(),

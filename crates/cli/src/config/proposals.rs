@@ -9,8 +9,8 @@ use serde_json::{Value, json};
 
 use self::review::Review;
 pub(super) use self::review::escape_lines;
-use crate::confirm::{Confirmer, confirm};
-use crate::output::field;
+use crate::confirm::{ConfirmationSource, confirm};
+use crate::output::field_or_empty;
 use crate::{CommandResult, Context, Failure, Output};
 use domain::model::format_date_time;
 
@@ -27,7 +27,7 @@ pub(super) async fn show(mut context: Context, id: u64) -> CommandResult {
     Ok(Output::text(review.render()))
 }
 
-/// Reads a proposal together with the contents of the same revision.
+/// Reads a proposal together with its config contents, both at the same revision.
 async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure> {
     let proposal = fetch_proposal(context, id).await?;
     let (path, number) = (format!("{PROPOSALS_API_PATH}/texts"), id.to_string());
@@ -42,7 +42,7 @@ async fn fetch_review(context: &mut Context, id: u64) -> Result<Review, Failure>
 }
 
 fn concurrent_change_error(id: u64) -> Failure {
-    Failure::NotDone(format!(
+    Failure::Failed(format!(
         "proposal {id} was modified concurrently; review it again with `rnacos config proposals {id}`"
     ))
 }
@@ -56,7 +56,7 @@ async fn fetch_proposal(context: &mut Context, id: u64) -> Result<Value, Failure
     // Version 0.3 servers return all proposals.
     let one = found.as_array().into_iter().flatten().find(|one| one["id"] == id);
     one.cloned()
-        .ok_or_else(|| Failure::NotDone(format!("proposal {id} not found")))
+        .ok_or_else(|| Failure::Failed(format!("proposal {id} not found")))
 }
 
 pub(super) async fn list(mut context: Context) -> CommandResult {
@@ -71,7 +71,7 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         .filter(|one| one["phase"] == "open");
     let rows = open.map(|one| {
         let configs = one["configs"].as_array().into_iter().flatten();
-        let configs: Vec<_> = configs.map(|config| field(config, "dataId")).collect();
+        let configs: Vec<_> = configs.map(|config| field_or_empty(config, "dataId")).collect();
         let state = match one["isOutdated"].as_bool() {
             Some(true) => "outdated".to_owned(),
             _ => format!("approvals: {} of {}", one["given"], one["needed"]),
@@ -82,10 +82,10 @@ pub(super) async fn list(mut context: Context) -> CommandResult {
         };
         [
             one["id"].to_string(),
-            field(one, "author"),
+            field_or_empty(one, "author"),
             configs.join(", "),
             state,
-            field(one, "reason"),
+            field_or_empty(one, "reason"),
         ]
     });
     let rows: Vec<_> = rows.collect();
@@ -106,8 +106,8 @@ pub(super) async fn approve(mut context: Context, id: u64, revision: u64) -> Com
     Ok(Output::success(context.json, format!("approved proposal {id}")))
 }
 
-/// Publishes the given revision of a proposal. If none is given, publishes the current revision only if a user has seen
-/// it.
+/// Publishes the given revision of a proposal. Without a revision, publishes the current one only if a user
+/// has reviewed it.
 pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>) -> CommandResult {
     let revision = match revision {
         Some(revision) => {
@@ -118,11 +118,11 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
             let review = fetch_review(&mut context, id).await?;
             confirm(
                 &format!("{}\npublish proposal {id}", review.render()),
-                Confirmer::Terminal,
+                ConfirmationSource::Terminal,
             )?;
             review.revision()
         }
-        None => revision_for_script(&fetch_proposal(&mut context, id).await?)?,
+        None => non_interactive_revision(&fetch_proposal(&mut context, id).await?)?,
     };
     send_proposal_action(
         &mut context,
@@ -136,7 +136,7 @@ pub(super) async fn publish(mut context: Context, id: u64, revision: Option<u64>
 
 /// Returns the current revision for non-interactive use. Fails if another user may have replaced the content since the
 /// caller saw it.
-fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
+fn non_interactive_revision(proposal: &Value) -> Result<u64, Failure> {
     let (id, revision) = (&proposal["id"], &proposal["revision"]);
     let is_unchanged = revision == id || proposal["isChangedByOthers"] == false;
     // Without an approval rule, a proposal counts as approved even though no user has reviewed it.
@@ -145,13 +145,13 @@ fn revision_for_script(proposal: &Value) -> Result<u64, Failure> {
     if is_unchanged || is_approved || proposal["phase"] != "open" {
         return Ok(revision.as_u64().unwrap_or_default());
     }
-    Err(Failure::NotDone(format!(
+    Err(Failure::Failed(format!(
         "nothing was published: another user has modified proposal {id} since it was opened. Review it with `rnacos \
          config proposals {id}`, and pass the revision shown there with --revision"
     )))
 }
 
-/// On a protected server, shows the revision and asks for confirmation.
+/// Shows the proposal and asks for confirmation if the profile sets `RNACOS_PROTECTED`.
 async fn confirm_if_protected(
     context: &mut Context,
     action: &str,

@@ -1,14 +1,14 @@
-//! `rnacos config undo`: reverts a release. An rnacos server plans the revert itself. For its older history and for
-//! Nacos, the command finds the changes by their message.
+//! `rnacos config undo`: reverts a release. An rnacos server plans the revert itself. For Nacos, and for
+//! history written by older rnacos versions, the command finds the changes by their message.
 
 use std::collections::BTreeSet;
 
 use super::plan::{DesiredConfig, PlanOptions, RevertPlan, revert_release};
 use crate::arguments::config::UndoCommand;
-use crate::release::summary;
+use crate::release::release_summary;
 use crate::{CommandResult, Context, Failure};
 use client::{ListedConfig, UndoResult, UndoTarget, Version};
-use domain::config::has_reason;
+use domain::config::message_contains_reason;
 
 /// Maximum gap between two changes of one release, in milliseconds. Older servers write the changes one by one.
 const CHANGE_GAP_MAX_MS: i64 = 2_000;
@@ -23,14 +23,14 @@ struct ReleasedConfig {
 }
 
 pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> CommandResult {
-    let (namespace, route) = (command.namespace.as_deref(), command.route.route());
+    let (namespace, route) = (command.namespace.as_deref(), command.route.release_mode());
     let (message, ids) = (command.message.as_deref(), command.release.as_slice());
     let wanted = message.map_or(UndoTarget::Ids(ids), UndoTarget::Reason);
     let reason = message
         .map(|message| format!("undo: {message}"))
         .unwrap_or_default();
     let unknown = || {
-        Failure::NotDone(
+        Failure::Failed(
             "nothing to revert: the history has no changes from this release; list release IDs with `rnacos config \
              history`"
                 .to_owned(),
@@ -38,17 +38,17 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
     };
     let Some(mut undone) = context
         .client
-        .undo(namespace, wanted, &reason, &route.dry_run())
+        .revert_releases(namespace, wanted, &reason, &route.dry_run())
         .await?
     else {
         let (namespace, message) = namespace.zip(message).ok_or_else(unknown)?;
         return undo_by_message(context, namespace, message, command).await;
     };
     if !route.is_dry_run && undone.entries > 0 {
-        context.confirm_changes(&describe(&undone), command.yes)?;
+        context.confirm_changes(&describe_revert(&undone), command.yes)?;
         let done = context
             .client
-            .undo(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
+            .revert_releases(namespace, UndoTarget::Ids(&undone.undoes), &reason, &route)
             .await?;
         undone = done.ok_or_else(unknown)?;
     }
@@ -56,11 +56,14 @@ pub(super) async fn undo(mut context: Context, command: &UndoCommand) -> Command
         .changes
         .iter()
         .any(|change| ["keep", "final"].contains(&&*change.action));
-    Ok(summary(&context, describe(&undone), &undone.released, &route).with_failure_exit_code(is_partial))
+    Ok(
+        release_summary(&context, describe_revert(&undone), &undone.released, &route)
+            .with_failure_exit_code(is_partial),
+    )
 }
 
 /// Returns one line for each change, followed by the counts.
-fn describe(undone: &UndoResult) -> String {
+fn describe_revert(undone: &UndoResult) -> String {
     let namespaces: BTreeSet<_> = undone
         .changes
         .iter()
@@ -98,7 +101,8 @@ fn describe(undone: &UndoResult) -> String {
         + count(
             "final",
             '!',
-            ": cannot be reverted; only online and offline changes of a version are reversible",
+            ": cannot be reverted; for a prompt or skill version, only taking it offline or bringing it online can \
+             be reverted",
         );
     let namespaces = Vec::from_iter(namespaces).join(", ");
     shown.push_str(&format!(
@@ -124,7 +128,7 @@ async fn undo_by_message(
 ) -> CommandResult {
     let released = last_release(&mut context, namespace, message).await?;
     if released.is_empty() {
-        return Err(Failure::NotDone(format!(
+        return Err(Failure::Failed(format!(
             "no config in namespace {namespace} was changed with the message {message:?}"
         )));
     }
@@ -132,7 +136,7 @@ async fn undo_by_message(
     for one in released {
         let name = format!("{}/{}", one.listed.group, one.listed.data_id);
         if !one.is_newest {
-            back.left_out.push(format!(
+            back.skipped.push(format!(
                 "{name}: skipped because it was modified after the release"
             ));
             continue;
@@ -153,7 +157,7 @@ async fn undo_by_message(
     let how = PlanOptions {
         message: &message,
         prune: None,
-        route: &command.route.route(),
+        release_options: &command.route.release_mode(),
         yes: command.yes,
     };
     revert_release(context, namespace, back, how).await
@@ -168,10 +172,10 @@ async fn last_release(
     let mut released = Vec::new();
     for listed in context.client.configs_with_attributes(namespace).await? {
         let key = (namespace, listed.group.as_str(), listed.data_id.as_str());
-        let changes = context.client.history(key).await?;
+        let changes = context.client.fetch_config_history(key).await?;
         let changes = changes.into_iter().filter(|change| !change.is_variant);
         let mut changes = changes.enumerate();
-        let Some((position, change)) = changes.find(|(_, change)| has_reason(&change.message, message))
+        let Some((position, change)) = changes.find(|(_, change)| message_contains_reason(&change.message, message))
         else {
             continue;
         };

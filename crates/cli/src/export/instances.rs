@@ -11,10 +11,10 @@ use client::{Address, Client, ClientError, Instance as Listed};
 use domain::follow::instance_md5;
 use domain::model::{Md5, address};
 use migration::item::{Instance, Item};
-use migration::live_server::Kind;
+use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{Drift, md5_of_instance};
-use migration::writing;
+use migration::last_synced::{Drift, md5_of_instance};
+use migration::remote_writes;
 
 use super::target::decide_outcome;
 
@@ -36,7 +36,7 @@ pub(super) struct RegisteredInstances(Vec<(Instance, ItemImportResult)>);
 impl RegisteredInstances {
     /// Registers an instance if it is missing or may be replaced. Its result is then reported by
     /// [`RegisteredInstances::report_results`].
-    pub(super) async fn put(
+    pub(super) async fn register(
         &mut self,
         client: &mut Client,
         it: &Instance,
@@ -50,15 +50,18 @@ impl RegisteredInstances {
         let ours = md5_of_instance(it);
         let theirs = match differs {
             Some(false) => Some(ours),
-            _ => there.iter().find(|there| there.cluster == it.cluster).map(md5_of),
+            _ => there
+                .iter()
+                .find(|there| there.cluster == it.cluster)
+                .map(listed_instance_md5),
         };
         let drift = drift(ours, theirs);
-        if let Some(kept) = drift.skip_result(overwrites) {
+        if let Some(kept) = drift.result_if_skipped(overwrites) {
             return Ok(Some(kept));
         }
         let outcome = match decide_outcome(differs, overwrites, INSTANCE_DIFFERS_MESSAGE) {
-            Ok(outcome) => drift.annotate(outcome.into()),
-            Err(done) => return Ok(Some(drift.annotate(done))),
+            Ok(outcome) => drift.add_conflict_reason(outcome.into()),
+            Err(done) => return Ok(Some(drift.add_conflict_reason(done))),
         };
         if dry_run {
             return Ok(Some(outcome));
@@ -66,10 +69,10 @@ impl RegisteredInstances {
         if differs.is_some() && there.iter().all(|there| there.cluster != it.cluster) {
             let (ip, port) = (it.ip.as_str(), it.port.to_string());
             client
-                .deregister(it.name.key(), Address { ip, port: &port })
+                .deregister_persistent(it.name.key(), Address { ip, port: &port })
                 .await?;
         }
-        writing::set_instance(client, it).await?;
+        remote_writes::register_persistent_instance(client, it).await?;
         self.0.push((it.clone(), outcome));
         Ok(None)
     }
@@ -78,17 +81,17 @@ impl RegisteredInstances {
     pub(super) async fn report_results(
         &mut self,
         client: &mut Client,
-        kind: Kind,
+        kind: SourceProduct,
         report: &mut Report,
     ) -> Result<(), ClientError> {
         self.wait_until_listed(client, kind, POLLS_AFTER_REGISTRATION, report)
             .await?;
         for (it, outcome) in std::mem::take(&mut self.0) {
-            match writing::override_instance(client, &it).await {
+            match remote_writes::override_instance(client, &it).await {
                 Ok(()) => self.0.push((it, outcome)),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error),
                 Err(error) => report.add(
-                    label(it),
+                    instance_label(it),
                     ItemImportResult::new(Outcome::Refused, error.to_string()),
                 ),
             }
@@ -96,17 +99,21 @@ impl RegisteredInstances {
         self.wait_until_listed(client, kind, POLLS_AFTER_OVERRIDE, report)
             .await?;
         for (it, _) in self.0.drain(..) {
-            let why = "the target accepted the instance but does not list it with the exported values";
-            report.add(label(it), ItemImportResult::new(Outcome::Refused, why));
+            let reason = "the target accepted the instance but does not list it with the exported values";
+            report.add(
+                instance_label(it),
+                ItemImportResult::new(Outcome::Refused, reason),
+            );
         }
         Ok(())
     }
 
-    /// Reports and removes the instances that the registry lists as written.
+    /// Polls the target registry. Each instance that it lists with the exported values is reported and
+    /// removed from the pending list.
     async fn wait_until_listed(
         &mut self,
         client: &mut Client,
-        kind: Kind,
+        kind: SourceProduct,
         looks: u32,
         report: &mut Report,
     ) -> Result<(), ClientError> {
@@ -127,11 +134,11 @@ impl RegisteredInstances {
                     .filter(|there| has_same_address(there, &it));
                 let is_shown = match kind {
                     // r-nacos does not list disabled instances.
-                    Kind::RNacos if !it.enabled => there.all(|there| is_same_instance(there, &it)),
+                    SourceProduct::RNacos if !it.enabled => there.all(|there| is_same_instance(there, &it)),
                     _ => there.any(|there| is_same_instance(there, &it)),
                 };
                 if is_shown {
-                    report.add(label(it), outcome);
+                    report.add(instance_label(it), outcome);
                 } else {
                     self.0.push((it, outcome));
                 }
@@ -148,11 +155,11 @@ fn none_if_missing(error: ClientError) -> Result<Vec<Listed>, ClientError> {
     }
 }
 
-fn label(it: Instance) -> String {
+fn instance_label(it: Instance) -> String {
     Item::Instance(it).label()
 }
 
-fn md5_of(there: &Listed) -> Md5 {
+fn listed_instance_md5(there: &Listed) -> Md5 {
     let metadata = there.metadata.as_object().into_iter().flatten();
     let metadata = metadata.map(|(name, value)| (name.as_str(), value.as_str().unwrap_or_default()));
     instance_md5(

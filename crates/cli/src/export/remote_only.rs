@@ -1,4 +1,5 @@
-//! Finds items that only the other registry has. Applications that switch back to it would see them again.
+//! Finds items that exist only in the target registry of an export. Applications that switch back to that
+//! registry would see these items again.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,30 +8,30 @@ use domain::follow::SyncKey;
 use domain::model::Md5;
 use migration::batcher::ImportFilter;
 use migration::item::{Item, Name, SkippedItem, SourceEvent};
-use migration::live_server::{self, Kind};
+use migration::live_server::{self, SourceProduct};
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{base_key_and_md5, md5_of_instance};
+use migration::last_synced::{sync_key_and_md5, md5_of_instance};
 use tokio::sync::mpsc;
 
 use super::READ_AHEAD_ITEMS;
 use super::accounts::normalize_default_namespace;
 use super::target::remote_config_md5;
-use crate::sync_base::ExportBase;
+use crate::last_synced::LastSyncedState;
 
-/// The items of the local server.
+/// The configs, instances and other items that exist in the exporting cluster.
 #[derive(Default)]
 pub(super) struct LocalItems {
     names: BTreeSet<String>,
-    /// Key and MD5 for the sync base (the state at the last sync), by item label.
+    /// Key and MD5 of each local item, by label, for recording the last-synced state.
     subjects: BTreeMap<String, (SyncKey, Md5)>,
 }
 
 /// The two servers and the options for a scan for remote-only items.
 pub(super) struct RemoteOnlyScan<'a> {
-    pub(super) own: &'a mut Client,
-    pub(super) other: &'a mut Client,
-    pub(super) base: &'a mut ExportBase,
-    pub(super) kind: Kind,
+    pub(super) source_client: &'a mut Client,
+    pub(super) target_client: &'a mut Client,
+    pub(super) base: &'a mut LastSyncedState,
+    pub(super) kind: SourceProduct,
     /// Whether configs, betas and persistent instances that were deleted locally are also deleted remotely.
     pub(super) prunes: bool,
     pub(super) dry_run: bool,
@@ -38,22 +39,24 @@ pub(super) struct RemoteOnlyScan<'a> {
 
 impl LocalItems {
     pub(super) fn add(&mut self, item: &Item) {
-        self.names.extend(names(item));
+        self.names.extend(canonical_item_names(item));
         self.subjects
-            .extend(base_key_and_md5(item).map(|subject| (item.label(), subject)));
+            .extend(sync_key_and_md5(item).map(|subject| (item.label(), subject)));
     }
 
-    pub(super) fn base_entry(&self, label: &str) -> Option<&(SyncKey, Md5)> {
+    pub(super) fn sync_key_and_md5(&self, label: &str) -> Option<&(SyncKey, Md5)> {
         self.subjects.get(label)
     }
 
     fn contains(&self, item: &Item) -> bool {
-        names(item).iter().all(|name| self.names.contains(name))
+        canonical_item_names(item)
+            .iter()
+            .all(|name| self.names.contains(name))
     }
 }
 
 /// Returns the registry-independent names of an item. A permission has one for each action.
-fn names(item: &Item) -> Vec<String> {
+fn canonical_item_names(item: &Item) -> Vec<String> {
     let Item::Permission(it) = item else {
         return vec![item.label()];
     };
@@ -78,11 +81,11 @@ impl RemoteOnlyScan<'_> {
         let (sender, mut receiver) = mpsc::channel(READ_AHEAD_ITEMS);
         // Only names are needed, so ciphertexts are not requested.
         let (mut reader, kind, wanted) = (
-            self.other.clone(),
+            self.target_client.clone(),
             self.kind,
             wanted.clone().with_decryption(true),
         );
-        let reading = async move { live_server::read(&mut reader, kind, &wanted, &sender).await };
+        let reading = async move { live_server::read_live_server(&mut reader, kind, &wanted, &sender).await };
         // Deletions are deferred to the end, because they would shift the pages of the lists.
         let collecting = async {
             let mut surplus = Vec::new();
@@ -100,7 +103,7 @@ impl RemoteOnlyScan<'_> {
         };
         let (read, surplus) = tokio::join!(Box::pin(reading), collecting);
         if read.is_ok() {
-            let theirs = surplus.iter().filter_map(|item| Some(base_key_and_md5(item)?.0));
+            let theirs = surplus.iter().filter_map(|item| Some(sync_key_and_md5(item)?.0));
             let existing: BTreeSet<_> = theirs
                 .chain(ours.subjects.values().map(|(about, _)| about.clone()))
                 .collect();
@@ -108,7 +111,7 @@ impl RemoteOnlyScan<'_> {
         }
         if let Err(error) = read {
             report.add_skipped(SkippedItem {
-                what: "scan for items that exist only in the target".to_owned(),
+                what: "scan for items that exist only in the target registry".to_owned(),
                 why: error.to_string(),
                 is_failure: self.prunes,
             });
@@ -120,26 +123,26 @@ impl RemoteOnlyScan<'_> {
     }
 
     async fn report_or_prune_item(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
-        let why = match self.deletion_status(item).await? {
+        let reason = match self.deletion_status(item).await? {
             DeletionStatus::None => "exists only in the target",
             DeletionStatus::Conflict => {
                 "conflict: deleted in the source and changed in the target; kept in the target"
             }
-            DeletionStatus::Here if !self.prunes => {
+            DeletionStatus::DeletedLocally if !self.prunes => {
                 "deleted in the source; use --prune to delete it in the target"
             }
-            DeletionStatus::Here => return self.delete(item, report).await,
+            DeletionStatus::DeletedLocally => return self.delete(item, report).await,
         };
-        report.add_target_only_item(item.label(), why);
+        report.add_target_only_item(item.label(), reason);
         Ok(())
     }
 
-    /// Uses the sync base (the state at the last sync) to determine whether this cluster has deleted an item. The
-    /// history is used instead for betas, which have no sync base, and for all configs if there is no sync base.
+    /// Uses the last-synced state to determine whether this cluster has deleted an item. The history is used instead
+    /// for betas, which have no last-synced state, and for all configs if there is no last-synced state.
     async fn deletion_status(&mut self, item: &Item) -> Result<DeletionStatus, ClientError> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
+        let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let is_unchanged = match (item, base) {
-            (Item::Config(it), Some((_, agreed))) => match self.other.config(it.name.key()).await? {
+            (Item::Config(it), Some((_, agreed))) => match self.target_client.get_config(it.name.key()).await? {
                 Some(there) => remote_config_md5(&there, [agreed]) == agreed,
                 None => true,
             },
@@ -153,7 +156,7 @@ impl RemoteOnlyScan<'_> {
             _ => return Ok(DeletionStatus::None),
         };
         Ok(if is_unchanged {
-            DeletionStatus::Here
+            DeletionStatus::DeletedLocally
         } else {
             DeletionStatus::Conflict
         })
@@ -164,10 +167,10 @@ impl RemoteOnlyScan<'_> {
         name: &Name,
         is_variant: bool,
     ) -> Result<DeletionStatus, ClientError> {
-        let newest = newest_change(self.own, name.key(), is_variant).await?;
+        let newest = newest_change(self.source_client, name.key(), is_variant).await?;
         let is_deleted = newest.is_some_and(|change| change.operation == "D");
         Ok(if is_deleted {
-            DeletionStatus::Here
+            DeletionStatus::DeletedLocally
         } else {
             DeletionStatus::None
         })
@@ -176,22 +179,22 @@ impl RemoteOnlyScan<'_> {
     async fn delete(&mut self, item: &Item, report: &mut Report) -> Result<(), ClientError> {
         let deleted = match item {
             _ if self.dry_run => Ok(()),
-            Item::Config(it) => self.other.delete_config(it.name.key()).await,
-            Item::Variant(it) => self.other.stop_beta(it.config.name.key()).await,
+            Item::Config(it) => self.target_client.delete_config(it.name.key()).await,
+            Item::Variant(it) => self.target_client.stop_beta(it.config.name.key()).await,
             Item::Instance(it) => {
                 let (ip, port) = (it.ip.as_str(), it.port.to_string());
-                self.other
-                    .deregister(it.name.key(), Address { ip, port: &port })
+                self.target_client
+                    .deregister_persistent(it.name.key(), Address { ip, port: &port })
                     .await
             }
             _ => return Ok(()),
         };
         let done = match deleted {
             Ok(()) => {
-                if let Some((about, _)) = base_key_and_md5(item).filter(|_| !self.dry_run) {
+                if let Some((about, _)) = sync_key_and_md5(item).filter(|_| !self.dry_run) {
                     self.base.update(about, None);
                 }
-                ItemImportResult::new(Outcome::Changed, "deleted to match the source")
+                ItemImportResult::new(Outcome::Changed, "deleted from the target registry to match the source")
             }
             Err(error @ ClientError::Unreachable(_)) => return Err(error),
             Err(error) => ItemImportResult::new(Outcome::Refused, error.to_string()),
@@ -201,12 +204,12 @@ impl RemoteOnlyScan<'_> {
     }
 }
 
-/// Why this cluster does not have an item of the other registry.
+/// Why an item of the target registry does not exist in this cluster.
 enum DeletionStatus {
     /// As far as is known, the item never existed locally.
     None,
     /// The item was deleted locally.
-    Here,
+    DeletedLocally,
     /// The item was deleted locally and changed remotely.
     Conflict,
 }
@@ -214,10 +217,10 @@ enum DeletionStatus {
 /// Returns the newest change of a config, or of its gray versions, in the local history.
 pub(super) async fn newest_change(
     own: &mut Client,
-    key: client::Key<'_>,
+    key: client::ResourceKey<'_>,
     is_variant: bool,
 ) -> Result<Option<Version>, ClientError> {
-    match own.history(key).await {
+    match own.fetch_config_history(key).await {
         Ok(changes) => Ok(changes.into_iter().find(|change| change.is_variant == is_variant)),
         // This server does not allow the name, so the config never existed locally.
         Err(ClientError::Refused(_) | ClientError::NotFound(_)) => Ok(None),

@@ -7,38 +7,38 @@ use super::accounts::Accounts;
 use super::instances::RegisteredInstances;
 use super::remote_only::newest_change;
 use crate::Failure;
-use crate::sync_base::ExportBase;
+use crate::last_synced::LastSyncedState;
 use client::{
     Attributes, Client, ClientError, ClusterSettings, Condition, GrayReleaseTarget, NewConfig, ServerInfo,
     ServiceSettings,
 };
 use domain::ai::resource;
-use domain::follow::BaseMd5s;
+use domain::follow::LastSyncedMd5Pair;
 use domain::model::Md5;
 use migration::item::{
-    Config, GrayVersionItem, Item, Name, Namespace, Service, default_as_empty, is_import_message,
+    Config, GrayVersionItem, Item, Name, Namespace, Service, namespace_or_empty, is_import_message,
 };
-use migration::live_server::Kind;
+use migration::live_server::SourceProduct;
 use migration::report::{ItemImportResult, Outcome, Report};
-use migration::sync_base::{Drift, base_key_and_md5};
-use migration::writing;
+use migration::last_synced::{Drift, sync_key_and_md5};
+use migration::remote_writes;
 
-pub(super) struct Target {
+pub(super) struct TargetRegistry {
     pub(super) client: Client,
-    pub(super) kind: Kind,
-    pub(super) base: ExportBase,
+    pub(super) kind: SourceProduct,
+    pub(super) base: LastSyncedState,
     /// Client for the rnacos server, used to read its history.
-    own: Client,
-    about: ServerInfo,
+    source_client: Client,
+    server_info: ServerInfo,
     /// Whether the target supports prompts and skills.
-    holds_resources: bool,
+    supports_ai_resources: bool,
     /// The namespaces by ID.
     namespaces: BTreeMap<String, client::Namespace>,
     accounts: Accounts,
     registered: RegisteredInstances,
     /// The most recent config that was missing in the target. The gray versions of a config are exported right after
     /// it.
-    missing: Option<Name>,
+    last_missing_config: Option<Name>,
 }
 
 /// Number of attempts to set the clusters of a service in Nacos 1.
@@ -54,8 +54,8 @@ type LastSyncedMd5s = Option<(Md5, Md5)>;
 
 type WriteResult = Result<ItemImportResult, ClientError>;
 
-fn rejected_result(why: &str) -> WriteResult {
-    Ok(ItemImportResult::new(Outcome::Refused, why))
+fn rejected_result(reason: &str) -> WriteResult {
+    Ok(ItemImportResult::new(Outcome::Refused, reason))
 }
 
 /// Decides what to do with an item that may exist in the target. `differs` is `None` if it does not exist.
@@ -72,40 +72,40 @@ pub(super) fn decide_outcome(
     }
 }
 
-impl Target {
+impl TargetRegistry {
     pub(super) async fn open(
         mut client: Client,
-        own: Client,
-        kind: Kind,
-        base: ExportBase,
-    ) -> Result<Target, Failure> {
+        source_client: Client,
+        kind: SourceProduct,
+        base: LastSyncedState,
+    ) -> Result<TargetRegistry, Failure> {
         let namespaces = client.namespaces_with_descriptions().await?;
         let named = namespaces
             .into_iter()
-            .map(|it| (default_as_empty(&it.id).to_owned(), it));
-        let (mut about, mut accounts) = (ServerInfo::default(), Accounts::default());
-        if kind == Kind::Nacos {
-            about = client.server_info().await?;
-            accounts = Accounts::read(&mut client, about.clone()).await;
+            .map(|it| (namespace_or_empty(&it.id).to_owned(), it));
+        let (mut server_info, mut accounts) = (ServerInfo::default(), Accounts::default());
+        if kind == SourceProduct::Nacos {
+            server_info = client.server_info().await?;
+            accounts = Accounts::read(&mut client, server_info.clone()).await;
         }
-        let holds_resources = kind == Kind::Nacos
+        let supports_ai_resources = kind == SourceProduct::Nacos
             && match client.resource_names(resource::Kind::Prompt, "").await {
                 Ok(names) => names.is_some(),
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-                // The first write attempt reports the error.
+                // Assume that the target supports prompts and skills; the first write reports any error.
                 Err(_) => true,
             };
-        Ok(Target {
-            holds_resources,
+        Ok(TargetRegistry {
+            supports_ai_resources,
             namespaces: named.collect(),
             client,
             kind,
             base,
-            own,
-            about,
+            source_client,
+            server_info,
             accounts,
             registered: RegisteredInstances::default(),
-            missing: None,
+            last_missing_config: None,
         })
     }
 
@@ -116,28 +116,30 @@ impl Target {
                 "the user does not exist in the target, and its API does not accept password hashes; create the \
                      user in the target",
             ),
-            Item::Role(_) | Item::Permission(_) if self.kind == Kind::RNacos => {
+            Item::Role(_) | Item::Permission(_) if self.kind == SourceProduct::RNacos => {
                 Some("r-nacos supports only three built-in roles")
             }
-            Item::Variant(_) if self.kind == Kind::RNacos => Some("r-nacos does not support gray releases"),
-            Item::Resource(_) if self.kind == Kind::RNacos => {
+            Item::Variant(_) if self.kind == SourceProduct::RNacos => {
+                Some("r-nacos does not support gray releases")
+            }
+            Item::Resource(_) if self.kind == SourceProduct::RNacos => {
                 Some(migration::r_nacos::PROMPTS_AND_SKILLS_UNSUPPORTED)
             }
-            Item::Resource(_) if !self.holds_resources => {
+            Item::Resource(_) if !self.supports_ai_resources => {
                 Some("prompts and skills require Nacos 3.2 or later")
             }
             _ => None,
         }
     }
 
-    /// Writes an item, unless this is a dry run. If no result is returned, [`Target::report_delayed_results`] reports it later.
-    pub(super) async fn put(
+    /// Writes an item, unless this is a dry run. If no result is returned, [`TargetRegistry::report_delayed_results`] reports it later.
+    pub(super) async fn export_item(
         &mut self,
         item: &Item,
         overwrites: bool,
         dry_run: bool,
     ) -> Result<Option<ItemImportResult>, Failure> {
-        let base = base_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
+        let base = sync_key_and_md5(item).and_then(|(about, _)| self.base.last_synced_md5s(&about));
         let done = match item {
             Item::Namespace(it) => self.export_namespace(it, base, overwrites, dry_run).await,
             Item::Config(it) => self.export_config(it, base, overwrites, dry_run).await,
@@ -146,10 +148,10 @@ impl Target {
             Item::Instance(it) => {
                 let done = self
                     .registered
-                    .put(
+                    .register(
                         &mut self.client,
                         it,
-                        |ours, theirs| self.base.drift(base, ours, theirs),
+                        |ours, theirs| self.base.changes_since_last_sync(base, ours, theirs),
                         overwrites,
                         dry_run,
                     )
@@ -160,9 +162,9 @@ impl Target {
                 done
             }
             Item::Resource(it) => {
-                match super::resources::put(&mut self.client, it, overwrites, dry_run).await {
+                match super::prompts_and_skills::export_version(&mut self.client, it, overwrites, dry_run).await {
                     // Permissions for the AI registry are granted separately from all others.
-                    Err(ClientError::NotAllowed(why)) => rejected_result(&why),
+                    Err(ClientError::NotAllowed(reason)) => rejected_result(&reason),
                     done => done,
                 }
             }
@@ -176,18 +178,19 @@ impl Target {
         };
         match done {
             Err(error @ (ClientError::Unreachable(_) | ClientError::NotAllowed(_))) => {
-                Err(Failure::NotDone(format!("{}: {error}", item.label())))
+                Err(Failure::Failed(format!("{}: {error}", item.label())))
             }
             Err(error) => Ok(Some(ItemImportResult::new(Outcome::Refused, error.to_string()))),
-            // If the registry has lost all its data, this must not be reported as a success.
+            // If the target has lost all its data, its missing items must not count as intentional deletions, or the
+            // export would report success.
             Ok(outcome) => Ok(Some(ItemImportResult {
-                is_newer: outcome.is_newer && !self.base.is_emptied,
+                is_newer: outcome.is_newer && !self.base.is_remote_emptied,
                 ..outcome
             })),
         }
     }
 
-    /// Adds the results that become visible in the registry only after a delay.
+    /// Adds to the report the results of writes that the target registry shows only after a delay.
     pub(super) async fn report_delayed_results(&mut self, report: &mut Report) -> Result<(), Failure> {
         Ok(self
             .registered
@@ -202,18 +205,20 @@ impl Target {
         overwrites: bool,
         dry_run: bool,
     ) -> WriteResult {
-        let is_nacos = self.kind == Kind::Nacos;
+        let is_nacos = self.kind == SourceProduct::Nacos;
         let there = self.namespaces.get(&it.id);
-        let exists = BaseMd5s::NAMESPACE_EXISTS.ours;
-        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).skip_result(overwrites) {
+        let exists = LastSyncedMd5Pair::NAMESPACE_EXISTS.local;
+        if let Some(kept) = Drift::from_md5s(exists, there.map(|_| exists), base).result_if_skipped(overwrites) {
             return Ok(kept);
         }
         // r-nacos has no descriptions.
         let differs =
             there.map(|there| there.name != it.name || (is_nacos && there.description != it.description));
         let what = match there {
-            Some(there) if there.name != it.name => format!("has the name {} in the target", there.name),
-            _ => "has a different description in the target".to_owned(),
+            Some(there) if there.name != it.name => {
+                format!("the namespace is named {} in the target", there.name)
+            }
+            _ => "the namespace has a different description in the target".to_owned(),
         };
         let done = match decide_outcome(differs, overwrites && is_nacos, &what) {
             Ok(done) => done,
@@ -227,8 +232,8 @@ impl Target {
         } = it;
         match done {
             _ if dry_run => {}
-            Outcome::Created => self.client.add_namespace(id, name, description).await?,
-            _ => self.client.rename_namespace(id, name, description).await?,
+            Outcome::Created => self.client.create_namespace(id, name, description).await?,
+            _ => self.client.update_namespace(id, name, description).await?,
         }
         Ok(done.into())
     }
@@ -241,24 +246,24 @@ impl Target {
         dry_run: bool,
     ) -> WriteResult {
         let key = it.name.key();
-        let there = self.client.config(key).await?;
-        self.missing = there.is_none().then(|| it.name.clone());
+        let there = self.client.get_config(key).await?;
+        self.last_missing_config = there.is_none().then(|| it.name.clone());
         let ours = Md5::of(it.content.as_bytes());
         let theirs = there
             .as_ref()
             .map(|there| remote_config_md5(there, [ours].into_iter().chain(base.map(|(_, theirs)| theirs))));
-        let drift = self.base.drift(base, ours, theirs);
-        if let Some(kept) = drift.skip_result(overwrites) {
+        let drift = self.base.changes_since_last_sync(base, ours, theirs);
+        if let Some(kept) = drift.result_if_skipped(overwrites) {
             return Ok(kept);
         }
         let attributes = self.supported_attributes(&it.attributes);
-        let lost = it.attributes.differences(&attributes);
+        let lost = it.attributes.differing_attribute_names(&attributes);
         let differs = there
             .as_ref()
             .map(|there| !has_same_content(there, it) || self.has_different_attributes(there, &attributes));
         let done = match decide_outcome(differs, overwrites, ALREADY_EXISTS_MESSAGE) {
             Ok(done) => done,
-            Err(outcome) => return Ok(drift.annotate(outcome)),
+            Err(outcome) => return Ok(drift.add_conflict_reason(outcome)),
         };
         if !dry_run {
             let condition = match &there {
@@ -273,27 +278,28 @@ impl Target {
             };
             self.client.publish(key, new).await?;
         }
-        let why = if lost.is_empty() {
+        let reason = if lost.is_empty() {
             String::new()
         } else {
             format!("without {}", lost.join(", "))
         };
-        Ok(drift.annotate(ItemImportResult::new(done, why)))
+        Ok(drift.add_conflict_reason(ItemImportResult::new(done, reason)))
     }
 
     /// Returns the subset of the attributes that the registry can store.
     fn supported_attributes(&self, all: &Attributes) -> Attributes {
         match self.kind {
-            Kind::Nacos
-                if all.kind == "toml" && ((1, 0)..(2, 3)).contains(&self.about.major_minor_version()) =>
+            SourceProduct::Nacos
+                if all.kind == "toml"
+                    && ((1, 0)..(2, 3)).contains(&self.server_info.major_minor_version()) =>
             {
                 Attributes {
                     kind: "text".to_owned(),
                     ..all.clone()
                 }
             }
-            Kind::Nacos => all.clone(),
-            Kind::RNacos => Attributes {
+            SourceProduct::Nacos => all.clone(),
+            SourceProduct::RNacos => Attributes {
                 kind: all.kind.clone(),
                 description: all.description.clone(),
                 encrypted_data_key: all.encrypted_data_key.clone(),
@@ -302,16 +308,16 @@ impl Target {
         }
     }
 
-    /// Compares the attributes that the registry returns.
+    /// Whether the config attributes differ, considering only those that the target registry returns.
     fn has_different_attributes(&self, there: &client::Config, wanted: &Attributes) -> bool {
         let sorted = |tags: &str| tags.split(',').map(str::to_owned).collect::<BTreeSet<_>>();
         let counts = |name: &&str| match *name {
             "key" => !there.is_decrypted,
             "tags" => sorted(&there.attributes.tags) != sorted(&wanted.tags),
-            "use" | "effect" | "schema" => self.about.major_minor_version() < (3, 0),
+            "use" | "effect" | "schema" => self.server_info.major_minor_version() < (3, 0),
             _ => true,
         };
-        self.kind == Kind::Nacos && wanted.differences(&there.attributes).iter().any(counts)
+        self.kind == SourceProduct::Nacos && wanted.differing_attribute_names(&there.attributes).iter().any(counts)
     }
 
     async fn export_gray_version(
@@ -335,22 +341,22 @@ impl Target {
         let there = there.iter().find(|there| there.name == it.variant);
         if there.is_none()
             && matches!(audience, GrayReleaseTarget::Tag(_))
-            && !self.about.is_rnacos()
+            && !self.server_info.is_rnacos()
             && !overwrites
         {
-            let why =
+            let reason =
                 "Nacos does not report whether this gray version already exists; use `--policy overwrite`";
-            return Ok(ItemImportResult::new(Outcome::Kept, why));
+            return Ok(ItemImportResult::new(Outcome::Kept, reason));
         }
         if there.is_none()
             && matches!(audience, GrayReleaseTarget::Addresses(_))
-            && self.missing.as_ref() != Some(name)
+            && self.last_missing_config.as_ref() != Some(name)
         {
-            let newest = newest_change(&mut self.own, key, true).await?;
+            let newest = newest_change(&mut self.source_client, key, true).await?;
             if newest.is_some_and(|change| is_import_message(&change.message)) {
-                let why = "this gray release was imported and has since been stopped in the target; publish it again in \
+                let reason = "this gray release was imported and has since been stopped in the target; publish it again in \
                      this cluster to export it";
-                return Ok(ItemImportResult::new(Outcome::Kept, why));
+                return Ok(ItemImportResult::new(Outcome::Kept, reason));
             }
         }
         let differs = there.map(|there| {
@@ -378,7 +384,11 @@ impl Target {
             .as_ref()
             .filter(|there| !there.is_default() || has_same_settings(there, it));
         let differs = set.map(|there| !has_same_settings(there, it));
-        let done = match decide_outcome(differs, overwrites, "has different settings in the target") {
+        let done = match decide_outcome(
+            differs,
+            overwrites,
+            "the service has different settings in the target",
+        ) {
             Ok(done) => done,
             Err(outcome) => {
                 // Nacos does not return the settings of clusters without instances, so they may differ.
@@ -388,29 +398,29 @@ impl Target {
                         .is_some_and(|there| !there.cluster_names.contains(name))
                 };
                 if outcome.outcome == Outcome::Equal && !dry_run && it.clusters.keys().any(is_untold) {
-                    writing::set_clusters(&mut self.client, it).await?;
+                    remote_writes::write_cluster_settings(&mut self.client, it).await?;
                 }
                 return Ok(outcome);
             }
         };
         if !dry_run {
-            writing::set_service(&mut self.client, it, there.is_none()).await?;
+            remote_writes::set_service(&mut self.client, it, there.is_none()).await?;
             let mut all = it.clone();
             for name in there.iter().flat_map(|there| there.clusters.keys()) {
                 all.clusters.entry(name.clone()).or_default();
             }
-            writing::set_clusters(&mut self.client, &all).await?;
-            if self.about.major_minor_version().0 == 1
+            remote_writes::write_cluster_settings(&mut self.client, &all).await?;
+            if self.server_info.major_minor_version().0 == 1
                 && !all.clusters.is_empty()
                 && !self.ensure_clusters_applied(&all).await?
             {
                 return rejected_result("Nacos accepted the service settings but did not store them");
             }
         }
-        let is_empty = there.is_none() && it.ephemeral && self.about.major_minor_version() >= (2, 0);
-        let why = "Nacos removes the service after one minute unless an application registers; export again after one has \
-             registered";
-        Ok(ItemImportResult::new(done, if is_empty { why } else { "" }))
+        let is_empty = there.is_none() && it.ephemeral && self.server_info.major_minor_version() >= (2, 0);
+        let reason = "Nacos removes the service after one minute unless an application registers an instance; export \
+            again once it has one";
+        Ok(ItemImportResult::new(done, if is_empty { reason } else { "" }))
     }
 
     /// Nacos 1 applies a service update asynchronously, which can overwrite a subsequent cluster update. In that case
@@ -426,21 +436,22 @@ impl Target {
             if there.is_some_and(|there| has_same_settings(&there, &wanted)) {
                 return Ok(true);
             }
-            writing::set_clusters(&mut self.client, it).await?;
+            remote_writes::write_cluster_settings(&mut self.client, it).await?;
         }
         Ok(false)
     }
 }
 
-/// Returns the MD5 of a remote config. An encrypted config has two, so one that is in `known` is preferred.
+/// Returns the MD5 of a remote config. An encrypted config has a plaintext MD5 and a ciphertext MD5; the one
+/// in `known` is preferred.
 pub(super) fn remote_config_md5(there: &client::Config, known: impl IntoIterator<Item = Md5>) -> Md5 {
     let plain = Md5::of(there.content.as_bytes());
     let mut known = known.into_iter();
     known.find(|md5| there.has_md5(&md5.to_string())).unwrap_or(plain)
 }
 
-/// Whether the remote config has the same content. If the registry decrypts configs, only the MD5 reflects the
-/// ciphertext.
+/// Whether the remote config has the same content. A registry that decrypts configs returns plaintext, so the
+/// ciphertext can only be compared by MD5.
 fn has_same_content(there: &client::Config, it: &Config) -> bool {
     there.has_md5(&Md5::of(it.content.as_bytes()).to_string())
 }

@@ -63,14 +63,14 @@ fn report_text(report: &Report, is_dry_run: bool) -> String {
         counts.push(format!("{} only in the target", report.target_only_items().len()));
     }
     if counts.is_empty() {
-        counts.push("the source is empty".to_owned());
+        counts.push("the source has no items to copy".to_owned());
     }
     text.push_str(&counts.join(", "));
     text.push('\n');
     if is_dry_run {
         text.push_str("Nothing was written.\n");
     }
-    if let Some(why) = &report.broken_off {
+    if let Some(why) = &report.abort_reason {
         text.push_str(&format!(
             "{}\nReading the source was interrupted. Run the command again; items that are already identical are \
              skipped.\n",

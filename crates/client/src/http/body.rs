@@ -19,13 +19,13 @@ impl Body {
         Body { incoming, limits }
     }
 
-    /// The next chunk; `None` at the end.
+    /// Reads the next chunk of the body; `None` at the end.
     ///
     /// # Errors
-    /// The connection was interrupted, or no data arrived for [`Limits::answer`].
-    pub async fn next(&mut self) -> Result<Option<Bytes>> {
+    /// The connection was interrupted, or no data arrived for [`Limits::response`].
+    pub async fn next_chunk(&mut self) -> Result<Option<Bytes>> {
         loop {
-            let within = self.limits.answer;
+            let within = self.limits.response;
             let frame = timeout(within, self.incoming.frame()).await;
             let frame = frame
                 .map_err(|_| HttpError::Broken(format!("no data received for {} s", within.as_secs())))?;
@@ -40,13 +40,13 @@ impl Body {
     /// Reads the entire body into memory.
     ///
     /// # Errors
-    /// As [`Body::next`], or the body is larger than [`Limits::body_bytes`].
+    /// As [`Body::next_chunk`], or the body is larger than [`Limits::body_bytes`].
     pub async fn read_to_end(mut self) -> Result<Bytes> {
-        let most = self.limits.body_bytes;
+        let max = self.limits.body_bytes;
         let mut whole = BytesMut::new();
-        while let Some(part) = self.next().await? {
-            if whole.len() + part.len() > most {
-                return Err(HttpError::TooLarge(most));
+        while let Some(part) = self.next_chunk().await? {
+            if whole.len() + part.len() > max {
+                return Err(HttpError::TooLarge(max));
             }
             whole.extend_from_slice(&part);
         }

@@ -21,7 +21,7 @@ use domain::model::with_causes;
 pub struct TlsFiles {
     /// CA certificates that sign the server's certificate, or that certificate itself. Defaults to the system trust
     /// store.
-    pub authorities: Option<PathBuf>,
+    pub ca_file: Option<PathBuf>,
     /// Client certificate, for servers that request one.
     pub certificate: Option<PathBuf>,
     /// Private key of the client certificate. By default, it is read from the certificate file.
@@ -45,8 +45,8 @@ impl TlsFiles {
     }
 }
 
-/// Settings for TLS connections. The files are read once, so long-running work is not affected by later changes to
-/// them.
+/// Settings for TLS connections. The PEM files are read once, so long-running work is not affected by later
+/// changes to them.
 #[derive(Clone)]
 pub struct Tls {
     files: TlsFiles,
@@ -61,7 +61,7 @@ impl std::fmt::Debug for Tls {
 }
 
 impl Tls {
-    /// Reads the files.
+    /// Builds the TLS settings from the certificate and key files.
     ///
     /// # Errors
     /// There are no valid CA certificates, or the client certificate or key is invalid.
@@ -73,14 +73,14 @@ impl Tls {
         let config = match files.client_cert_paths()? {
             None => config.with_no_client_auth(),
             Some((certificate, key)) => {
-                let (certificates, key_read) = (certificates(certificate)?, private_key(key)?);
+                let (certificates, key_read) = (read_certificates(certificate)?, read_private_key(key)?);
                 let config = config.with_client_auth_cert(certificates, key_read);
                 config.map_err(|error| {
-                    let why = format!(
+                    let reason = format!(
                         "the certificate cannot be used with the private key in {}: {error}",
                         key.display()
                     );
-                    invalid_file_error(certificate, why)
+                    invalid_file_error(certificate, reason)
                 })?
             }
         };
@@ -91,7 +91,7 @@ impl Tls {
         })
     }
 
-    /// The rustls configuration, for connections that use other protocols.
+    /// The rustls configuration, for connections that use a protocol other than HTTP.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(self.connector.config())
     }
@@ -100,14 +100,15 @@ impl Tls {
     /// match the address, regardless of the name that the library passes.
     pub fn config_for_ip(&self, address: IpAddr) -> Arc<ClientConfig> {
         let mut config = ClientConfig::clone(self.connector.config());
-        // Sessions would be cached under the name that the library passes.
+        // TLS sessions would be cached under the server name that the library passes, not under the IP
+        // address.
         config.resumption = Resumption::disabled();
         let trust = self.trust.with_required_name(address.into());
         config.dangerous().set_certificate_verifier(Arc::new(trust));
         Arc::new(config)
     }
 
-    /// The same settings, negotiating HTTP/2.
+    /// Returns a copy of the TLS settings that negotiates HTTP/2.
     #[cfg(feature = "grpc")]
     pub(super) fn for_http2(&self) -> Tls {
         let mut config = ClientConfig::clone(self.connector.config());
@@ -129,16 +130,15 @@ impl Tls {
 }
 
 fn load_trust_verifier(files: &TlsFiles) -> Result<TrustVerifier> {
-    match &files.authorities {
-        Some(file) => TrustVerifier::new(certificates(file)?)
+    match &files.ca_file {
+        Some(file) => TrustVerifier::new(read_certificates(file)?)
             .ok_or_else(|| invalid_file_error(file, "the file contains no valid CA certificate")),
-        None => {
-            TrustVerifier::new(rustls_native_certs::load_native_certs().certs).ok_or(HttpError::NoAuthority)
-        }
+        None => TrustVerifier::new(rustls_native_certs::load_native_certs().certs)
+            .ok_or(HttpError::NoCaCertificate),
     }
 }
 
-fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
+fn read_certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     let found = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect::<std::result::Result<Vec<_>, _>>)
         .map_err(|error| invalid_file_error(path, error))?;
@@ -148,12 +148,12 @@ fn certificates(path: &Path) -> Result<Vec<CertificateDer<'static>>> {
     Ok(found)
 }
 
-fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
+fn read_private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
     PrivateKeyDer::from_pem_file(path).map_err(|error| {
         let text = std::fs::read_to_string(path).unwrap_or_default();
         if text.contains("ENCRYPTED") {
-            let why = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
-            return invalid_file_error(path, why);
+            let reason = "the private key is password-protected; decrypt it with `openssl pkey -in … -out …`";
+            return invalid_file_error(path, reason);
         }
         match error {
             pem::Error::NoItemsFound => invalid_file_error(path, "the file contains no PEM private key"),
@@ -162,9 +162,9 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>> {
     })
 }
 
-fn invalid_file_error(path: &Path, why: impl std::fmt::Display) -> HttpError {
+fn invalid_file_error(path: &Path, reason: impl std::fmt::Display) -> HttpError {
     HttpError::File {
         path: path.to_owned(),
-        why: why.to_string(),
+        why: reason.to_string(),
     }
 }

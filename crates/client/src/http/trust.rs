@@ -15,10 +15,10 @@ use x509_cert::Certificate;
 use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::SubjectAltName;
 
-/// The trusted certificates.
+/// Verifies server certificates against a set of trusted certificates.
 #[derive(Clone, Debug)]
 pub(super) struct TrustVerifier {
-    authorities: Arc<WebPkiServerVerifier>,
+    ca_verifier: Arc<WebPkiServerVerifier>,
     certificates: Arc<[CertificateDer<'static>]>,
     /// The required server name, which overrides that of the connection.
     name: Option<ServerName<'static>>,
@@ -30,7 +30,7 @@ impl TrustVerifier {
         let mut roots = RootCertStore::empty();
         roots.add_parsable_certificates(certificates.iter().cloned());
         Some(TrustVerifier {
-            authorities: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
+            ca_verifier: WebPkiServerVerifier::builder(Arc::new(roots)).build().ok()?,
             certificates: certificates.into(),
             name: None,
         })
@@ -56,14 +56,14 @@ impl ServerCertVerifier for TrustVerifier {
     ) -> Result<ServerCertVerified, Error> {
         let name = self.name.as_ref().unwrap_or(name);
         let signed = self
-            .authorities
+            .ca_verifier
             .verify_server_cert(shown, intermediates, name, ocsp, now);
         let Err(error) = signed else { return signed };
         let Ok(decoded) = Certificate::from_der(shown) else {
             return Err(error);
         };
         if self.certificates.iter().any(|one| one[..] == shown[..]) {
-            return check_time_and_name(shown, &decoded, name, now);
+            return check_validity_and_name(shown, &decoded, name, now);
         }
         let content = decoded.tbs_certificate();
         match error {
@@ -83,7 +83,7 @@ impl ServerCertVerifier for TrustVerifier {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls12_signature(message, shown, signature)
+        self.ca_verifier.verify_tls12_signature(message, shown, signature)
     }
 
     fn verify_tls13_signature(
@@ -92,16 +92,16 @@ impl ServerCertVerifier for TrustVerifier {
         shown: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, Error> {
-        self.authorities.verify_tls13_signature(message, shown, signature)
+        self.ca_verifier.verify_tls13_signature(message, shown, signature)
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-        self.authorities.supported_verify_schemes()
+        self.ca_verifier.supported_verify_schemes()
     }
 }
 
 /// The remaining checks for a directly trusted certificate: validity period and name.
-fn check_time_and_name(
+fn check_validity_and_name(
     shown: &CertificateDer<'_>,
     decoded: &Certificate,
     name: &ServerName<'_>,

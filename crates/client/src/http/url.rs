@@ -12,14 +12,14 @@ use super::{HttpError, Result};
 pub struct Url {
     /// Whether the server is reached over TLS.
     pub is_tls: bool,
-    /// Name or address; IPv6 addresses without brackets.
+    /// Host name or IP address; IPv6 addresses without brackets.
     pub host: String,
-    /// Port.
+    /// TCP port of the server.
     pub port: u16,
     /// Path prefix of the server, without a trailing slash.
     pub prefix: String,
-    /// Credentials before the `@`. The client automatically sends only those of a proxy.
-    pub login: Option<UrlCredentials>,
+    /// Credentials before the `@`. The client sends them automatically only if the URL is a proxy URL.
+    pub credentials: Option<UrlCredentials>,
 }
 
 /// Credentials in a URL, percent-decoded, as `name:password`. The second field is the undecoded form, if it differs.
@@ -42,7 +42,7 @@ impl UrlCredentials {
     /// The header value for Basic authentication (RFC 7617).
     pub fn basic_auth_header(&self) -> HeaderValue {
         let value = HeaderValue::try_from(format!("Basic {}", BASE64_STANDARD.encode(&self.0)));
-        let mut value = value.expect("base64 is allowed in headers");
+        let mut value = value.expect("base64 is a valid header value");
         value.set_sensitive(true);
         value
     }
@@ -68,18 +68,18 @@ impl Url {
         Url::parse_with_port(text, 80)
     }
 
-    /// As [`Url::parse`], with another default port for `http`.
+    /// Like [`Url::parse`], with a custom default port for `http`.
     pub(crate) fn parse_with_port(text: &str, http_port: u16) -> Result<Url> {
         // Error messages must not contain the password.
-        let wrong = || HttpError::NotUrl(domain::model::without_credentials(text));
+        let wrong = || HttpError::InvalidUrl(domain::model::without_credentials(text));
         let (scheme, rest) = text.split_once("://").unwrap_or(("http", text));
         let is_tls = scheme.eq_ignore_ascii_case("https");
-        // The parser would drop some of these characters silently.
+        // The URL parser would silently drop some whitespace characters.
         let has_blanks = rest.contains(|sign: char| sign.is_ascii_whitespace() || sign.is_control());
         if has_blanks || !(is_tls || scheme.eq_ignore_ascii_case("http")) {
             return Err(wrong());
         }
-        let (rest, zone) = split_zone(rest);
+        let (rest, zone) = split_ipv6_zone(rest);
         // For `http` the parser behaves like browsers: it drops port 80 and rejects hosts such as `nacos.1`. It does
         // neither for an unknown scheme. Each `%` is escaped, so that decoding yields the parts as written.
         let url = url::Url::parse(&format!("server://{}", rest.replace('%', "%25"))).map_err(|_| wrong())?;
@@ -93,7 +93,7 @@ impl Url {
             host: host.ok_or_else(wrong)?.trim_matches(['[', ']']).to_owned() + zone,
             port: url.port().unwrap_or(if is_tls { 443 } else { http_port }),
             prefix: as_written(url.path().trim_end_matches('/')),
-            login: has_login.then(|| {
+            credentials: has_login.then(|| {
                 let parts = [url.username(), url.password().unwrap_or_default()];
                 let written = parts.map(as_written).join(":");
                 let decoded: Vec<u8> = percent_decode_str(&written).collect();
@@ -128,8 +128,8 @@ impl Url {
     }
 }
 
-/// Splits the zone off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
-fn split_zone(text: &str) -> (String, &str) {
+/// Splits the IPv6 zone ID off an address such as `[fe80::1%eth0]:8848`. The parser does not support zones.
+fn split_ipv6_zone(text: &str) -> (String, &str) {
     let server = text.split(['/', '?', '#']).next().unwrap_or_default();
     let host = server.rfind('@').map_or(0, |at| at + 1);
     match (server[host..].find('%'), server[host..].find(']')) {

@@ -8,31 +8,31 @@ use super::external::{Account, ExternalLogin, ExternalUser};
 use super::password::PasswordHash;
 use super::resource::{Action, Actions, Kind, Resource, normalize_pattern};
 use super::secrets::{SecretsChange, TokenSecrets};
-use super::visible::VisibilityFilter;
+use super::visibility::VisibilityFilter;
 use crate::model::wildcard::matches;
 
 /// The role with all permissions.
 pub const ADMINISTRATOR_ROLE: &str = "ROLE_ADMIN";
 
-/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps (the names
-/// are reference-counted), which takes about 1 ms at this size.
+/// Maximum number of users, of role bindings, of permissions and of API tokens. Every change clones the maps
+/// of the user directory (the names are reference-counted), which takes about 1 ms at this size.
 pub const ENTRIES_MAX: usize = 50_000;
 
 /// Maximum length in bytes of the name of a user or role, and of a resource.
 pub const NAME_BYTES_MAX: usize = 512;
 
-/// A user.
+/// A user account: its credentials and lock status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct User {
     /// Hash of the password.
     pub password: PasswordHash,
-    /// Log index at which the user was created. It distinguishes a user from a deleted one of the same name, whose
-    /// tokens must not be valid any more.
+    /// Log index at which the user was created. It distinguishes a user from a deleted one of the same name,
+    /// whose tokens must no longer be valid.
     pub created: u64,
     /// Tokens issued before this log index are invalid. A password change advances this index.
     pub tokens_since: u64,
     /// External account that the user logs in with. Such a user has no password.
-    pub company: Option<Arc<ExternalUser>>,
+    pub external: Option<Arc<ExternalUser>>,
     /// A locked user has no access.
     pub locked: bool,
 }
@@ -44,14 +44,18 @@ impl User {
             password,
             created: index,
             tokens_since: index,
-            company: None,
+            external: None,
             locked: false,
         }
     }
 
     /// Whether the user is not locked and its external account is not known to be deleted or disabled.
     pub fn is_active(&self) -> bool {
-        !self.locked && self.company.as_ref().is_none_or(|company| !company.has_left)
+        !self.locked
+            && self
+                .external
+                .as_ref()
+                .is_none_or(|company| !company.is_deactivated)
     }
 }
 
@@ -59,7 +63,7 @@ impl User {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirectoryEdit {
     /// Creates the first administrator. Rejected if the cluster has ever had one.
-    Begin {
+    CreateFirstAdmin {
         /// Name of the user.
         user: Box<str>,
         /// Hash of the password.
@@ -85,83 +89,84 @@ pub enum DirectoryEdit {
     DeleteUser(Box<str>),
     /// Binds a role to a user. A role exists as soon as a user has it.
     Bind {
-        /// The role.
+        /// Name of the role to assign.
         role: Box<str>,
-        /// The user.
+        /// Name of the user who gets the role.
         user: Box<str>,
     },
     /// Removes a role from a user.
     Unbind {
-        /// The role.
+        /// Name of the role to remove.
         role: Box<str>,
-        /// The user.
+        /// Name of the user who loses the role.
         user: Box<str>,
     },
     /// Deletes a role, with its permissions and all bindings of users to it.
     DeleteRole(Box<str>),
     /// Grants a permission to a role.
     Grant {
-        /// The role.
+        /// Name of the role that gets the permission.
         role: Box<str>,
         /// Pattern of the form `namespace:group:type/name`, with `*` as a wildcard.
         resource: Box<str>,
         /// The allowed actions.
         actions: Actions,
-        /// The node settings map external groups to this role, so it exists even if no user has it yet.
+        /// Whether the node settings map external groups to this role, so it exists even if no user has it
+        /// yet.
         is_mapped: bool,
     },
-    /// Revokes a permission. Without such a permission nothing changes.
+    /// Revokes a permission. Does nothing if the role does not have it.
     Revoke {
-        /// The role.
+        /// Name of the role that loses the permission.
         role: Box<str>,
         /// The resource as it was granted.
         resource: Box<str>,
         /// The actions as they were granted.
         actions: Actions,
     },
-    /// Stores the secret that signs tokens, unless there is one already.
-    KeepSecret(Box<str>),
+    /// Stores the token signing secret, unless the cluster already has one.
+    InitSecret(Box<str>),
     /// Sets whether applications must log in.
     RequireLogins(bool),
     /// Creates an API token.
     CreateToken {
         /// Name of the token.
         name: Box<str>,
-        /// The data to be stored.
+        /// Hash, role and expiry of the token.
         token: ApiToken,
     },
-    /// Revokes an API token. Without such a token nothing changes.
+    /// Revokes an API token. Does nothing if the token does not exist.
     RevokeToken(Box<str>),
     /// Changes the token signing secrets.
     ChangeSecrets(SecretsChange),
-    /// Deletes the former secrets that have expired by this Unix time, in seconds.
-    ForgetSecrets(u64),
+    /// Deletes the retired signing secrets that have expired by this Unix time, in seconds.
+    PruneSecrets(u64),
     /// Records the first login of an external account, or a login with changed roles.
-    CompanyLogin(ExternalLogin),
+    ExternalLogin(ExternalLogin),
     /// Links a user to an external account and disables its password.
     Link {
-        /// The user.
+        /// Name of the user to link.
         user: Box<str>,
-        /// The account.
+        /// The SSO or LDAP account to link.
         account: Account,
     },
     /// Records the status of an external account without changing its roles. Requires feature level 4.
-    CompanyAnswer {
-        /// The account.
+    AccountStatus {
+        /// The SSO or LDAP account whose status is recorded.
         account: Account,
         /// Login time, as Unix time in milliseconds; `None` if the account is deleted or disabled.
         login_ms: Option<i64>,
     },
     /// Locks or unlocks a user.
     LockUser {
-        /// The user.
+        /// Name of the user to lock or unlock.
         user: Box<str>,
         /// Whether to lock the user, which blocks logins and revokes its tokens.
         locked: bool,
     },
 }
 
-/// Reason why an edit is rejected. Nothing was changed.
+/// Reason why a change to users, roles or permissions is rejected. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 pub enum DirectoryError {
     /// The user, binding or secret already exists.
@@ -175,7 +180,7 @@ pub enum DirectoryError {
     NoRole,
     /// The cluster already has, or has had, an administrator.
     #[error("an administrator already exists")]
-    Begun,
+    AlreadyInitialized,
     /// The cluster would be left without an administrator.
     #[error("cannot remove the last administrator")]
     LastAdministrator,
@@ -190,45 +195,45 @@ pub enum DirectoryError {
     NameTaken,
     /// The cluster has no administrator yet.
     #[error("the first administrator must have a local password")]
-    NotBegun,
+    NotInitialized,
 }
 
-/// New value of one stored row. All rows together make up the directory.
+/// A change to one stored user, role binding, permission, token or authentication setting.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DirectoryChange {
     /// The new data of a user; `None` for a deleted one.
     User(Arc<str>, Option<User>),
     /// A role binding was added or removed.
     Binding {
-        /// The role.
+        /// Name of the role.
         role: Arc<str>,
-        /// The user.
+        /// Name of the user.
         user: Arc<str>,
         /// Whether the user has the role after the change.
-        there: bool,
+        exists: bool,
     },
     /// A permission was granted or revoked.
     Permission {
-        /// The role.
+        /// Name of the role.
         role: Arc<str>,
         /// Pattern of the resources.
         resource: Arc<str>,
         /// The allowed actions.
         actions: Actions,
         /// Whether the role has the permission after the change.
-        there: bool,
+        exists: bool,
     },
-    /// The cluster got its first administrator.
-    Begun,
+    /// The first administrator was created.
+    Initialized,
     /// The secret that signs tokens.
     Secret(Arc<str>),
     /// Whether applications need a login.
     LoginsRequired(bool),
     /// The new data of an API token; `None` for a revoked one.
     Token(Arc<str>, Option<ApiToken>),
-    /// The signing secrets other than the cluster's own.
+    /// The configured and retired token signing secrets.
     Secrets(Arc<TokenSecrets>),
-    /// See [`Directory::revision`].
+    /// The log index of the last change; see [`Directory::revision`].
     Revision(u64),
 }
 
@@ -239,20 +244,21 @@ type PermissionRule = (Arc<str>, Actions);
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Directory {
     users: BTreeMap<Arc<str>, Arc<User>>,
-    /// The roles of each user that has any. The sets are shared with the previous version of the directory and copied
-    /// on a change.
+    /// Role names by user, omitting users without roles. The sets are shared with the previous version of the
+    /// directory and copied on a change.
     roles: BTreeMap<Arc<str>, Arc<BTreeSet<Arc<str>>>>,
-    /// The permissions of each role that has any: resource and actions.
+    /// Resource patterns and actions by role, omitting roles without permissions.
     permissions: BTreeMap<Arc<str>, Arc<BTreeSet<PermissionRule>>>,
-    begun: bool,
+    initialized: bool,
     secret: Option<Arc<str>>,
-    /// Secrets besides `secret`.
+    /// The configured and retired token signing secrets.
     secrets: Arc<TokenSecrets>,
     logins_required: bool,
     revision: u64,
     /// API tokens by name.
     tokens: HashMap<Arc<str>, Arc<ApiToken>>,
-    /// Names of the tokens as users (see [`api_token`](super::api_token)), by the hash of the token.
+    /// Maps the hash of each API token to the user name that represents it; see
+    /// [`api_token`](super::api_token).
     token_names: HashMap<TokenHash, Arc<str>>,
     /// Names of the users with external accounts, by source and account ID.
     pub(super) accounts: HashMap<Arc<str>, Arc<NamesById>>,
@@ -262,7 +268,7 @@ pub struct Directory {
 type NamesById = HashMap<Arc<str>, Arc<str>>;
 
 impl Directory {
-    /// Computes the changes that result from `edit`, whose log entry has this index.
+    /// Computes the row changes that result from `edit`. `index` is the index of its Raft log entry.
     ///
     /// # Errors
     /// See [`DirectoryError`].
@@ -272,10 +278,10 @@ impl Directory {
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         match edit {
-            DirectoryEdit::Begin { user, password } if !self.begun => {
+            DirectoryEdit::CreateFirstAdmin { user, password } if !self.initialized => {
                 Ok(first_administrator_changes(user, password, index))
             }
-            DirectoryEdit::Begin { .. } => Err(DirectoryError::Begun),
+            DirectoryEdit::CreateFirstAdmin { .. } => Err(DirectoryError::AlreadyInitialized),
             DirectoryEdit::CreateUser { user, .. } if self.users.contains_key(user.as_ref()) => {
                 Err(DirectoryError::Exists)
             }
@@ -311,8 +317,8 @@ impl Directory {
                 *actions,
                 false,
             )]),
-            DirectoryEdit::KeepSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
-            DirectoryEdit::KeepSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
+            DirectoryEdit::InitSecret(_) if self.secret.is_some() => Err(DirectoryError::Exists),
+            DirectoryEdit::InitSecret(secret) => Ok(vec![DirectoryChange::Secret(secret.as_ref().into())]),
             DirectoryEdit::RequireLogins(required) if *required == self.logins_required => Ok(Vec::new()),
             DirectoryEdit::RequireLogins(required) => Ok(vec![DirectoryChange::LoginsRequired(*required)]),
             DirectoryEdit::CreateToken { name, token } => self.create_token(name, token),
@@ -321,12 +327,12 @@ impl Directory {
                 None => Vec::new(),
             }),
             DirectoryEdit::ChangeSecrets(change) => Ok(self.change_secrets(change, index)),
-            DirectoryEdit::ForgetSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
-            DirectoryEdit::ForgetSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
+            DirectoryEdit::PruneSecrets(now_s) if !self.secrets.has_expired_secret(*now_s) => Ok(Vec::new()),
+            DirectoryEdit::PruneSecrets(now_s) => Ok(vec![DirectoryChange::Secrets(Arc::new(
                 self.secrets.without_expired(*now_s),
             ))]),
-            DirectoryEdit::CompanyLogin(login) => self.external_login(login, index),
-            DirectoryEdit::CompanyAnswer { account, login_ms } => {
+            DirectoryEdit::ExternalLogin(login) => self.record_external_login(login, index),
+            DirectoryEdit::AccountStatus { account, login_ms } => {
                 self.record_account_status(account, *login_ms)
             }
             DirectoryEdit::Link { user, account } => self.link_external_account(user, account, index),
@@ -379,16 +385,17 @@ impl Directory {
     }
 
     fn change_secrets(&self, change: &SecretsChange, index: u64) -> Vec<DirectoryChange> {
-        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.set) {
+        if self.secret.is_some() && self.secrets.is_up_to_date(&change.cluster, &change.configured) {
             return Vec::new();
         }
-        // Without an administrator there are no tokens, and the set-up code in the logs depends on the secret.
-        let is_replaced = self.begun || self.secret.is_none();
+        // Without an administrator there are no tokens, and the logged setup code is derived from the signing
+        // secret.
+        let is_replaced = self.initialized || self.secret.is_none();
         let before = self.secret.as_ref().filter(|_| is_replaced);
         let after = self.secrets.with_change_applied(change, before, index);
         let mut changes = vec![DirectoryChange::Secrets(Arc::new(after))];
         if is_replaced {
-            changes.push(DirectoryChange::Secret(change.made.as_ref().into()));
+            changes.push(DirectoryChange::Secret(change.generated.as_ref().into()));
         }
         changes
     }
@@ -417,11 +424,11 @@ impl Directory {
         index: u64,
     ) -> Result<Vec<DirectoryChange>, DirectoryError> {
         let (name, before) = self.user_with_name(user).ok_or(DirectoryError::NoUser)?;
-        let keep_tokens = keep_tokens && before.company.is_none();
+        let keep_tokens = keep_tokens && before.external.is_none();
         let after = User {
             password: password.clone(),
             tokens_since: if keep_tokens { before.tokens_since } else { index },
-            company: None,
+            external: None,
             ..User::clone(before)
         };
         Ok(vec![DirectoryChange::User(Arc::clone(name), Some(after))])
@@ -445,13 +452,13 @@ impl Directory {
         if self.has_binding(user, role) {
             return Err(DirectoryError::Exists);
         }
-        if self.bindings().count() >= ENTRIES_MAX {
+        if self.role_bindings().count() >= ENTRIES_MAX {
             return Err(DirectoryError::TooMany);
         }
         Ok(vec![binding_change(role, user, true)])
     }
 
-    /// Rejects a change that would remove this user as the last administrator.
+    /// Rejects the removal of this user if no other administrator would remain.
     pub(super) fn ensure_other_administrator(&self, user: &str) -> Result<(), DirectoryError> {
         self.ensure_administrator_remains(ADMINISTRATOR_ROLE, |one| one != user)
     }
@@ -465,7 +472,7 @@ impl Directory {
     ) -> Result<(), DirectoryError> {
         let counts = |name: &&str| {
             let user = self.users.get(*name);
-            user.is_none_or(|user| user.company.is_none() && !user.locked)
+            user.is_none_or(|user| user.external.is_none() && !user.locked)
         };
         let mut administrators = self.users_with_role(ADMINISTRATOR_ROLE).filter(counts).peekable();
         if role != ADMINISTRATOR_ROLE || administrators.peek().is_none() || administrators.any(stays) {
@@ -477,19 +484,19 @@ impl Directory {
     /// Applies a change returned by [`Directory::compute_changes`] or read from a stored row.
     pub fn apply_change(&mut self, change: DirectoryChange) {
         match change {
-            DirectoryChange::User(name, user) => self.apply_user(name, user),
-            DirectoryChange::Binding { role, user, there } => {
-                update_set_membership(&mut self.roles, user, role, there)
+            DirectoryChange::User(name, user) => self.apply_user_change(name, user),
+            DirectoryChange::Binding { role, user, exists } => {
+                update_set_membership(&mut self.roles, user, role, exists)
             }
             DirectoryChange::Permission {
                 role,
                 resource,
                 actions,
-                there,
+                exists,
             } => {
-                update_set_membership(&mut self.permissions, role, (resource, actions), there);
+                update_set_membership(&mut self.permissions, role, (resource, actions), exists);
             }
-            DirectoryChange::Begun => self.begun = true,
+            DirectoryChange::Initialized => self.initialized = true,
             DirectoryChange::Secret(secret) => self.secret = Some(secret),
             DirectoryChange::Secrets(secrets) => self.secrets = secrets,
             DirectoryChange::LoginsRequired(required) => self.logins_required = required,
@@ -506,8 +513,8 @@ impl Directory {
         }
     }
 
-    fn apply_user(&mut self, name: Arc<str>, user: Option<User>) {
-        let account = |user: &User| user.company.as_ref().map(|company| company.account.clone());
+    fn apply_user_change(&mut self, name: Arc<str>, user: Option<User>) {
+        let account = |user: &User| user.external.as_ref().map(|company| company.account.clone());
         let after = user.as_ref().and_then(account);
         let before = match user {
             Some(user) => self.users.insert(Arc::clone(&name), Arc::new(user)),
@@ -527,22 +534,22 @@ impl Directory {
         }
     }
 
-    /// Log index of the last change. 0 until the first change at feature level 5.
+    /// Log index of the last change to users or permissions. 0 until the first change at feature level 5.
     pub fn revision(&self) -> u64 {
         self.revision
     }
 
     /// Returns whether the cluster has ever had an administrator.
     pub fn is_initialized(&self) -> bool {
-        self.begun
+        self.initialized
     }
 
-    /// The secret that signs tokens if the settings do not contain one.
-    pub fn secret(&self) -> Option<&Arc<str>> {
+    /// The generated token signing secret, which is used if no secret is configured.
+    pub fn generated_secret(&self) -> Option<&Arc<str>> {
         self.secret.as_ref()
     }
 
-    /// Additional secrets whose tokens are accepted.
+    /// The configured and retired signing secrets, which are also accepted for token verification.
     pub fn secrets(&self) -> &Arc<TokenSecrets> {
         &self.secrets
     }
@@ -625,7 +632,7 @@ impl Directory {
         let mut rules = Vec::new();
         for role in roles {
             if role == ADMINISTRATOR_ROLE {
-                return Some(VisibilityFilter::everything());
+                return Some(VisibilityFilter::allow_all());
             }
             rules.extend(
                 self.permissions
@@ -657,12 +664,12 @@ impl Directory {
         Some((named, self.token_by_user_name(named)?))
     }
 
-    /// The API token that appears under this user name.
+    /// The API token that this user name represents.
     pub fn token_by_user_name(&self, named: &str) -> Option<&ApiToken> {
         self.token(token_name_from_user_name(named))
     }
 
-    /// API tokens by name.
+    /// Returns all API tokens with their names.
     pub fn tokens(&self) -> impl Iterator<Item = (&str, &ApiToken)> {
         let sorted: BTreeMap<_, _> = self.tokens.iter().collect();
         sorted
@@ -670,7 +677,7 @@ impl Directory {
             .map(|(name, token)| (name.as_ref(), token.as_ref()))
     }
 
-    /// Users by name.
+    /// Returns all users with their names.
     pub fn users(&self) -> impl Iterator<Item = (&str, &User)> {
         self.users
             .iter()
@@ -678,7 +685,7 @@ impl Directory {
     }
 
     /// All role bindings as role and user, ordered by user.
-    pub fn bindings(&self) -> impl Iterator<Item = (&str, &str)> {
+    pub fn role_bindings(&self) -> impl Iterator<Item = (&str, &str)> {
         let all = self.roles.iter();
         all.flat_map(|(user, roles)| roles.iter().map(move |role| (role.as_ref(), user.as_ref())))
     }
@@ -721,7 +728,7 @@ impl Directory {
         } else {
             self.users.get(user)
         };
-        let company = user.and_then(|user| user.company.as_ref()).into_iter();
+        let company = user.and_then(|user| user.external.as_ref()).into_iter();
         company
             .flat_map(|company| company.roles.iter())
             .map(AsRef::as_ref)
@@ -761,29 +768,28 @@ fn update_set_membership<T: Ord + Clone>(
     }
 }
 
-/// The changes that create the first administrator.
 fn first_administrator_changes(user: &str, password: &PasswordHash, index: u64) -> Vec<DirectoryChange> {
     vec![
         DirectoryChange::User(user.into(), Some(User::new(password.clone(), index))),
         binding_change(ADMINISTRATOR_ROLE, user, true),
-        DirectoryChange::Begun,
+        DirectoryChange::Initialized,
     ]
 }
 
-fn binding_change(role: &str, user: &str, there: bool) -> DirectoryChange {
+fn binding_change(role: &str, user: &str, exists: bool) -> DirectoryChange {
     DirectoryChange::Binding {
         role: role.into(),
         user: user.into(),
-        there,
+        exists,
     }
 }
 
-fn permission_change(role: &str, resource: &str, actions: Actions, there: bool) -> DirectoryChange {
+fn permission_change(role: &str, resource: &str, actions: Actions, exists: bool) -> DirectoryChange {
     DirectoryChange::Permission {
         role: role.into(),
         resource: resource.into(),
         actions,
-        there,
+        exists,
     }
 }
 

@@ -7,7 +7,8 @@ use serde::{Deserialize, Serialize};
 use super::directory::User;
 use super::token::Claims;
 
-/// Maximum number of logged-out sessions to track. Beyond it, the session whose tokens expire first is evicted.
+/// Maximum number of logged-out sessions to track. Above this limit, the session whose tokens expire first is
+/// evicted.
 const REVOKED_SESSIONS_MAX: usize = 10_000;
 
 /// Maximum lifetime of a session even if it is in use, in seconds. A stolen cookie is useless afterwards.
@@ -73,7 +74,7 @@ impl RevokedSessions {
     }
 
     /// All logged-out sessions, each with the time until which it is tracked.
-    pub fn all(&self) -> impl Iterator<Item = (u64, u64)> {
+    pub fn session_expiries(&self) -> impl Iterator<Item = (u64, u64)> {
         self.until_s.iter().map(|(id, until_s)| (*id, *until_s))
     }
 
@@ -181,7 +182,7 @@ mod tests {
         for id in 3..=REVOKED_SESSIONS_MAX as u64 + 2 {
             ended.record_logout(id, 200 + id, 100);
         }
-        assert_eq!(ended.all().count(), REVOKED_SESSIONS_MAX);
+        assert_eq!(ended.session_expiries().count(), REVOKED_SESSIONS_MAX);
         assert!(!ended.is_revoked(login(2)) && ended.is_revoked(login(3)));
     }
 }

@@ -85,8 +85,8 @@ impl Kind {
     }
 }
 
-/// The resource of a request. A field that is `None` stands for all values, and only a permission that covers all of
-/// them matches.
+/// The resource that a request accesses. A field that is `None` means "all values", and matches only a
+/// permission that covers all values.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Resource<'a> {
     /// Namespace ID; empty for the default namespace.
@@ -100,7 +100,7 @@ pub struct Resource<'a> {
 }
 
 impl<'a> Resource<'a> {
-    /// A config.
+    /// Creates the permission resource for a config.
     pub fn config(key: &'a ConfigKey) -> Resource<'a> {
         Resource {
             namespace: key.namespace(),
@@ -110,7 +110,7 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// A service.
+    /// Creates the permission resource for a service.
     pub fn service(key: &'a ServiceKey) -> Resource<'a> {
         Resource {
             namespace: key.namespace(),
@@ -120,9 +120,9 @@ impl<'a> Resource<'a> {
         }
     }
 
-    /// An MCP server, agent, prompt or skill; without a name, all of them in the namespace. Clients sign these requests
-    /// with the default group.
-    pub fn ai(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
+    /// Creates the permission resource for an MCP server, agent, prompt or skill. Without a name, it covers
+    /// all AI resources in the namespace. Clients sign these requests with the default group.
+    pub fn for_ai_resource(namespace: &'a crate::model::NamespaceId, name: Option<&'a str>) -> Resource<'a> {
         Resource {
             namespace: namespace.as_str(),
             group: name.map(|_| "DEFAULT_GROUP"),
@@ -132,7 +132,7 @@ impl<'a> Resource<'a> {
     }
 
     /// All resources of a kind in a namespace.
-    pub fn all(kind: Kind, namespace: &'a str) -> Resource<'a> {
+    pub fn all_in_namespace(kind: Kind, namespace: &'a str) -> Resource<'a> {
         Resource {
             namespace,
             group: None,
@@ -166,7 +166,8 @@ impl fmt::Display for Resource<'_> {
     }
 }
 
-/// Normalises a pattern for storage: older Nacos versions write the default namespace as an empty string.
+/// Normalises a permission pattern for storage: older Nacos versions write the default namespace as an empty
+/// string.
 pub(super) fn normalize_pattern(pattern: &str) -> String {
     match pattern.strip_prefix(':') {
         Some(rest) => format!("{}:{rest}", NamespaceId::PUBLIC),

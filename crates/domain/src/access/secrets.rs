@@ -13,16 +13,16 @@
 
 use std::sync::Arc;
 
-/// Maximum number of configured secrets that the cluster stores. Part of the log format.
+/// Maximum number of configured secrets that the cluster stores. Part of the Raft log format.
 pub const CONFIGURED_SECRETS_MAX: usize = 8;
 
-/// Maximum number of former secrets; beyond it the oldest are dropped. Part of the log format.
-const FORMER_SECRETS_MAX: usize = 16;
+/// Maximum number of retired secrets; above this limit, the oldest are dropped. Part of the Raft log format.
+const RETIRED_SECRETS_MAX: usize = 16;
 
-/// Maximum length of a secret in bytes.
+/// Maximum length of a signing secret in bytes.
 pub const SECRET_LENGTH_MAX: usize = 4_096;
 
-/// Signing secrets other than the cluster's own. All are base64-encoded.
+/// Token signing secrets other than the one that the cluster generated. All are base64-encoded.
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct TokenSecrets {
     /// Name of the cluster for which the cluster secret was generated; empty before feature level 3. If it differs from
@@ -31,66 +31,71 @@ pub struct TokenSecrets {
     /// Log index at which `cluster` was set.
     pub since: u64,
     /// Secrets configured in the node settings.
-    pub set: Vec<Arc<str>>,
+    pub configured: Vec<Arc<str>>,
     /// Secrets that no longer sign tokens, newest last.
-    pub former: Vec<FormerSecret>,
+    pub former: Vec<RetiredSecret>,
 }
 
 /// A secret that no longer signs tokens.
 #[derive(Clone, PartialEq, Eq)]
-pub struct FormerSecret {
-    /// The secret.
+pub struct RetiredSecret {
+    /// The base64-encoded secret.
     pub secret: Arc<str>,
-    /// Time until which its tokens are accepted, as Unix time in seconds.
+    /// Time until which tokens signed with this secret are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
-/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the state.
+/// A change of the stored secrets, proposed by a node whose settings or cluster name differ from the
+/// replicated state.
 #[derive(Clone, PartialEq, Eq)]
 pub struct SecretsChange {
     /// Name of the cluster.
     pub cluster: Box<str>,
-    /// A new secret for the cluster.
-    pub made: Box<str>,
+    /// A newly generated signing secret for the cluster.
+    pub generated: Box<str>,
     /// Secrets configured in the settings of the node.
-    pub set: Vec<Box<str>>,
+    pub configured: Vec<Box<str>>,
     /// Time until which the previous secrets are accepted, as Unix time in seconds.
     pub until_s: u64,
 }
 
 impl TokenSecrets {
-    /// Returns whether the state already matches this cluster name and these configured secrets.
+    /// Returns whether the replicated state already matches this cluster name and these configured secrets.
     pub fn is_up_to_date(&self, cluster: &str, set: &[Box<str>]) -> bool {
         *self.cluster == *cluster
             && self
-                .set
+                .configured
                 .iter()
                 .map(AsRef::as_ref)
                 .eq(set.iter().map(AsRef::as_ref))
     }
 
-    /// Returns whether any former secret has expired.
+    /// Returns whether any retired secret has expired.
     pub fn has_expired_secret(&self, now_s: u64) -> bool {
         self.former.iter().any(|former| former.until_s <= now_s)
     }
 
-    /// Returns the secrets after applying a change from the log entry with this index. `made` is the current cluster
-    /// secret, if the change replaces it.
+    /// Returns the signing secrets after applying a change from the log entry with this index. `created` is
+    /// the current cluster secret, if the change replaces it.
     pub(super) fn with_change_applied(
         &self,
         change: &SecretsChange,
-        made: Option<&Arc<str>>,
+        created: Option<&Arc<str>>,
         index: u64,
     ) -> TokenSecrets {
         let is_other_cluster = *self.cluster != *change.cluster;
-        let set: Vec<Arc<str>> = change.set.iter().map(|secret| secret.as_ref().into()).collect();
+        let configured: Vec<Arc<str>> = change
+            .configured
+            .iter()
+            .map(|secret| secret.as_ref().into())
+            .collect();
         let ends_all = !is_other_cluster
-            && !self.set.is_empty()
-            && !set.is_empty()
-            && !set.iter().any(|secret| self.set.contains(secret));
+            && !self.configured.is_empty()
+            && !configured.is_empty()
+            && !configured.iter().any(|secret| self.configured.contains(secret));
         let mut former = Vec::new();
         if !ends_all {
-            former.extend(self.former.iter().map(|former| FormerSecret {
+            former.extend(self.former.iter().map(|former| RetiredSecret {
                 secret: Arc::clone(&former.secret),
                 until_s: if is_other_cluster {
                     change.until_s
@@ -98,23 +103,23 @@ impl TokenSecrets {
                     former.until_s
                 },
             }));
-            former.extend(self.set.iter().chain(made).map(|secret| FormerSecret {
+            former.extend(self.configured.iter().chain(created).map(|secret| RetiredSecret {
                 secret: Arc::clone(secret),
                 until_s: change.until_s,
             }));
-            former.retain(|former| !set.contains(&former.secret));
-            let surplus = former.len().saturating_sub(FORMER_SECRETS_MAX);
+            former.retain(|former| !configured.contains(&former.secret));
+            let surplus = former.len().saturating_sub(RETIRED_SECRETS_MAX);
             former.drain(..surplus);
         }
         TokenSecrets {
             cluster: change.cluster.as_ref().into(),
             since: if is_other_cluster { index } else { self.since },
-            set,
+            configured,
             former,
         }
     }
 
-    /// Returns a copy without the expired former secrets.
+    /// Returns a copy without the retired secrets that have expired.
     pub(super) fn without_expired(&self, now_s: u64) -> TokenSecrets {
         let mut left = self.clone();
         left.former.retain(|former| former.until_s > now_s);
@@ -122,10 +127,10 @@ impl TokenSecrets {
     }
 }
 
-/// Redacts the secrets.
+/// Redacts the signing secrets.
 impl std::fmt::Debug for TokenSecrets {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (set, former) = (self.set.len(), self.former.len());
+        let (set, former) = (self.configured.len(), self.former.len());
         write!(
             f,
             "{set} configured and {former} previous secrets of cluster {}",
@@ -134,13 +139,13 @@ impl std::fmt::Debug for TokenSecrets {
     }
 }
 
-/// Redacts the secrets.
+/// Redacts the signing secrets.
 impl std::fmt::Debug for SecretsChange {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         write!(
             f,
             "{} configured secrets of cluster {}",
-            self.set.len(),
+            self.configured.len(),
             self.cluster
         )
     }
@@ -152,33 +157,38 @@ mod tests {
 
     const GRACE_PERIOD_END_S: u64 = 500;
 
-    /// The secrets after a change, where `made` is the current cluster secret.
-    fn secrets_after_change(before: &TokenSecrets, cluster: &str, made: &str, set: &[&str]) -> TokenSecrets {
+    /// The signing secrets after a change, where `created` is the current cluster secret.
+    fn secrets_after_change(
+        before: &TokenSecrets,
+        cluster: &str,
+        created: &str,
+        set: &[&str],
+    ) -> TokenSecrets {
         let change = SecretsChange {
             cluster: cluster.into(),
-            made: "new".into(),
-            set: set.iter().map(|secret| (*secret).into()).collect(),
+            generated: "new".into(),
+            configured: set.iter().map(|secret| (*secret).into()).collect(),
             until_s: GRACE_PERIOD_END_S,
         };
-        before.with_change_applied(&change, Some(&made.into()), 7)
+        before.with_change_applied(&change, Some(&created.into()), 7)
     }
 
-    fn former_secrets(secrets: &TokenSecrets) -> Vec<&str> {
+    fn retired_secrets(secrets: &TokenSecrets) -> Vec<&str> {
         secrets.former.iter().map(|former| &*former.secret).collect()
     }
 
     #[test]
     fn tokens_survive_graceful_rotation() {
         let started = secrets_after_change(&TokenSecrets::default(), "one", "made 1", &[]);
-        assert_eq!((former_secrets(&started), started.since), (vec!["made 1"], 7));
+        assert_eq!((retired_secrets(&started), started.since), (vec!["made 1"], 7));
         let set = secrets_after_change(&started, "one", "made 2", &["a"]);
-        assert_eq!(former_secrets(&set), ["made 1", "made 2"]);
+        assert_eq!(retired_secrets(&set), ["made 1", "made 2"]);
         let both = secrets_after_change(&set, "one", "made 3", &["b", "a"]);
-        assert_eq!(former_secrets(&both), ["made 1", "made 2", "made 3"]);
+        assert_eq!(retired_secrets(&both), ["made 1", "made 2", "made 3"]);
         let removed = secrets_after_change(&both, "one", "made 4", &[]);
-        assert_eq!(former_secrets(&removed)[3..], ["b", "a", "made 4"]);
+        assert_eq!(retired_secrets(&removed)[3..], ["b", "a", "made 4"]);
         let restored = secrets_after_change(&removed, "two", "made 5", &["c"]);
-        assert!(former_secrets(&restored).contains(&"a") && former_secrets(&restored).contains(&"made 5"));
+        assert!(retired_secrets(&restored).contains(&"a") && retired_secrets(&restored).contains(&"made 5"));
         assert!(
             restored.has_expired_secret(GRACE_PERIOD_END_S)
                 && !restored.has_expired_secret(GRACE_PERIOD_END_S - 1)
@@ -190,20 +200,25 @@ mod tests {
     fn omitting_old_secret_revokes_its_tokens() {
         let set = secrets_after_change(&TokenSecrets::default(), "one", "made", &["a"]);
         let replaced = secrets_after_change(&set, "one", "made 2", &["b"]);
-        assert!(former_secrets(&replaced).is_empty());
+        assert!(retired_secrets(&replaced).is_empty());
         assert!(
             replaced.is_up_to_date("one", &["b".into()]) && !replaced.is_up_to_date("two", &["b".into()])
         );
     }
 
     #[test]
-    fn toggling_setting_keeps_secret_count_bounded() {
+    fn toggling_configured_secret_keeps_secret_count_bounded() {
         let mut secrets = TokenSecrets::default();
         for turn in 0..100 {
-            let made = format!("made {turn}");
-            secrets = secrets_after_change(&secrets, "one", &made, if turn % 2 == 0 { &["a"] } else { &[] });
+            let created = format!("made {turn}");
+            secrets = secrets_after_change(
+                &secrets,
+                "one",
+                &created,
+                if turn % 2 == 0 { &["a"] } else { &[] },
+            );
         }
-        assert_eq!(secrets.former.len(), FORMER_SECRETS_MAX);
-        assert_eq!(former_secrets(&secrets).last(), Some(&"made 99"));
+        assert_eq!(secrets.former.len(), RETIRED_SECRETS_MAX);
+        assert_eq!(retired_secrets(&secrets).last(), Some(&"made 99"));
     }
 }

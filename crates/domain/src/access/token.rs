@@ -10,7 +10,7 @@ use sha2::{Sha256, Sha384, Sha512};
 use super::jwt::{self, Jwt};
 use super::renewal::ConsoleSessionClaims;
 
-/// Minimum length of a secret in bytes.
+/// Minimum length of a signing secret in bytes.
 const SECRET_BYTES_MIN: usize = 32;
 
 /// Secrets from the documentation and old default settings of Nacos. Anyone could sign tokens with them.
@@ -32,7 +32,7 @@ pub struct Claims {
     /// Log index at which the user was created, see [`super::User::created`].
     #[serde(rename = "uid")]
     pub created: u64,
-    /// Log index applied by the node at the time of the login. The token is invalid if it is below
+    /// Log index applied by the node at the time of the login. The token is invalid if this index is below
     /// [`super::User::tokens_since`].
     #[serde(rename = "at")]
     pub issued: u64,
@@ -58,20 +58,20 @@ pub enum TokenError {
     Expired,
 }
 
-/// Reason why a secret cannot be used.
+/// Reason why a signing secret cannot be used.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum KeyError {
-    /// The secret is not valid base64.
-    #[error("the secret is not valid base64 (generate one with: openssl rand -base64 32)")]
+    /// The signing secret is not valid base64.
+    #[error("the token signing secret is not valid base64 (generate one with: openssl rand -base64 32)")]
     Encoding,
-    /// The secret is too short and could be guessed.
+    /// The signing secret is too short and could be guessed.
     #[error(
-        "the secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
+        "the token signing secret is shorter than {SECRET_BYTES_MIN} bytes (generate one with: openssl rand -base64 32)"
     )]
     Short,
-    /// The secret is publicly known.
+    /// The signing secret is publicly known.
     #[error(
-        "the secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
+        "the signing secret is published in the Nacos documentation, so anyone can sign tokens with it (generate one with: \
          openssl rand -base64 32)"
     )]
     WellKnown,
@@ -79,13 +79,13 @@ pub enum KeyError {
 
 /// The secrets of a cluster. The first one signs new tokens; tokens signed with any of them are accepted.
 pub struct TokenKeys {
-    signs: SigningKey,
-    accepted: Vec<AcceptedKey>,
-    /// The secrets in base64, as they were given.
+    signing_key: SigningKey,
+    accepted: Vec<VerificationKey>,
+    /// The base64-encoded secrets, as configured.
     secrets: Vec<Box<str>>,
 }
 
-struct AcceptedKey {
+struct VerificationKey {
     key: SigningKey,
     /// Time from which the key is no longer accepted, as Unix time in seconds.
     until_s: u64,
@@ -101,11 +101,11 @@ impl TokenKeys {
         let accepted = secrets.iter().map(|secret| {
             let key = SigningKey::parse(secret)?;
             let until_s = u64::MAX;
-            Ok(AcceptedKey { key, until_s })
+            Ok(VerificationKey { key, until_s })
         });
-        let accepted: Vec<AcceptedKey> = accepted.collect::<Result<_, KeyError>>()?;
+        let accepted: Vec<VerificationKey> = accepted.collect::<Result<_, KeyError>>()?;
         Ok(TokenKeys {
-            signs: accepted.first().ok_or(KeyError::Short)?.key.clone(),
+            signing_key: accepted.first().ok_or(KeyError::Short)?.key.clone(),
             accepted,
             secrets,
         })
@@ -119,13 +119,15 @@ impl TokenKeys {
     /// Accepts an additional secret until `until_s` (Unix time in seconds). An invalid secret is ignored.
     pub fn add_accepted_secret(&mut self, secret: &str, until_s: u64) {
         if let Ok(key) = SigningKey::parse(secret) {
-            self.accepted.push(AcceptedKey { key, until_s });
+            self.accepted.push(VerificationKey { key, until_s });
         }
     }
 
     /// Creates a signed token with these claims.
     pub fn sign(&self, claims: &Claims) -> String {
-        jwt::encode(self.signs.algorithm(), claims, |text| self.signs.sign(text))
+        jwt::encode(self.signing_key.algorithm(), claims, |text| {
+            self.signing_key.sign(text)
+        })
     }
 
     /// Verifies a token and returns its claims.
@@ -134,8 +136,8 @@ impl TokenKeys {
     /// See [`TokenError`].
     pub fn verify_token(&self, token: &str, now_s: u64) -> Result<Claims, TokenError> {
         let token = Jwt::parse(token).ok_or(TokenError::Malformed)?;
-        let fits = |one: &&AcceptedKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
-        let mut why = TokenError::Malformed;
+        let fits = |one: &&VerificationKey| now_s < one.until_s && one.key.algorithm() == token.header.alg;
+        let mut reason = TokenError::Malformed;
         for accepted in self.accepted.iter().filter(fits) {
             if accepted.key.verify_signature(&token) {
                 let claims: Claims = token.claims().ok_or(TokenError::Malformed)?;
@@ -143,9 +145,9 @@ impl TokenKeys {
                     .then_some(claims)
                     .ok_or(TokenError::Expired);
             }
-            why = TokenError::Signature;
+            reason = TokenError::Signature;
         }
-        Err(why)
+        Err(reason)
     }
 }
 
@@ -173,7 +175,7 @@ impl SigningKey {
         if WELL_KNOWN_SECRETS.contains(&bytes.as_slice()) {
             return Err(KeyError::WellKnown);
         }
-        // Nacos chooses the algorithm by the length of the secret in the same way.
+        // Nacos chooses the algorithm by the length of the signing secret in the same way.
         let key = match bytes.len() {
             0 => return Err(KeyError::Encoding),
             1..SECRET_BYTES_MIN => return Err(KeyError::Short),

@@ -2,7 +2,7 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`AGENT_SUMMARY_GROUP`] | [`encode_agent_name`]d name |
+//! | [`AgentSummary`]: the fields shared by all versions, and the list of versions | [`AGENT_SUMMARY_GROUP`] | [`encode_agent_name`]d name |
 //! | the card of one version | [`AGENT_CARD_GROUP`] | encoded name, `-`, version |
 //!
 //! **Two card formats.** Since A2A 1.0, a card lists `supportedInterfaces`. Earlier versions have one endpoint in
@@ -14,23 +14,23 @@ use serde_json::{Value, json};
 use super::{Object, array_field, format_utc_timestamp, string_field, summary};
 use crate::model::address;
 
-/// Group of the summaries.
+/// Config group of the agent summaries.
 pub const AGENT_SUMMARY_GROUP: &str = "agent";
-/// Group of the cards.
+/// Config group of the agent cards.
 pub const AGENT_CARD_GROUP: &str = "agent-version";
-/// Tag of a summary.
+/// Tag of the configs that store agent summaries.
 pub const AGENT_TAG: &str = "nacos.internal.config=agent";
-/// Tag of a card.
+/// Tag of the configs that store agent cards.
 pub const CARD_TAG: &str = "nacos.internal.config=agent-version";
 /// Group of the services whose instances are the endpoints of an agent version.
 pub const AGENT_ENDPOINT_GROUP: &str = "agent-endpoints";
-/// Maximum length of a name, in characters.
+/// Maximum length of an agent name, in characters.
 pub const NAME_MAX: usize = 64;
 
 /// Prefix of the metadata keys of an endpoint.
 const ENDPOINT_METADATA_PREFIX: &str = "__nacos.agent.endpoint.";
 
-/// Prefix of an encoded name.
+/// Prefix that marks an escaped agent name in a Data ID.
 const ENCODED_NAME_PREFIX: &str = "____:";
 
 /// Fields shared by all versions of an agent.
@@ -49,15 +49,15 @@ pub fn encode_agent_name(name: &str) -> String {
     if name.chars().all(is_plain_name_character) {
         return name.to_owned();
     }
-    escape(name)
+    escape_name(name)
 }
 
 fn is_plain_name_character(character: char) -> bool {
     character.is_ascii_alphabetic() || matches!(character, '-' | '.' | ':')
 }
 
-/// Encodes any name. [`unescape`] is the inverse.
-pub(super) fn escape(name: &str) -> String {
+/// Escapes an agent name unconditionally. [`unescape_name`] is the inverse.
+pub(super) fn escape_name(name: &str) -> String {
     let mut encoded = String::from(ENCODED_NAME_PREFIX);
     for character in name.chars() {
         if is_plain_name_character(character) {
@@ -69,8 +69,8 @@ pub(super) fn escape(name: &str) -> String {
     encoded
 }
 
-/// The inverse of [`escape`].
-pub(super) fn unescape(encoded: &str) -> Option<String> {
+/// Decodes an agent name that was encoded by [`escape_name`].
+pub(super) fn unescape_name(encoded: &str) -> Option<String> {
     let mut parts = encoded.strip_prefix(ENCODED_NAME_PREFIX)?.split('_');
     let mut name = parts.next()?.to_owned();
     for part in parts {
@@ -78,23 +78,24 @@ pub(super) fn unescape(encoded: &str) -> Option<String> {
         name.push(char::from_u32(part.strip_suffix(rest)?.parse().ok()?)?);
         name.push_str(rest);
     }
-    (escape(&name) == encoded).then_some(name)
+    (escape_name(&name) == encoded).then_some(name)
 }
 
-/// Data ID of a card.
+/// Data ID of an agent card.
 pub fn card_data_id(name: &str, version: &str) -> String {
     format!("{}-{version}", encode_agent_name(name))
 }
 
-/// Name of the service that contains the endpoints of a version.
+/// Name of the service that contains the endpoints of an agent version.
 pub fn service_name(name: &str, version: &str) -> String {
     format!("{}::{version}", encode_agent_name(name))
 }
 
-/// Reason why a card is rejected.
+/// Reason why an agent card is rejected.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum InvalidAgentCard {
-    /// A field is missing. Nacos clients look for these names: for some of them they resend the card in the old format.
+    /// A field is missing. Nacos clients parse the field name in the message, and for some fields resend the
+    /// agent card in the old format.
     #[error("Required parameter 'agentCard.{0}' is not present")]
     Missing(&'static str),
     /// The name is invalid.
@@ -114,7 +115,8 @@ pub fn check_name(name: &str) -> Result<(), InvalidAgentCard> {
     Ok(())
 }
 
-/// Validates and normalises a card: the result has both formats, and missing strings and lists are set to empty.
+/// Validates and normalises an agent card: the result has both formats, and missing strings and lists are set
+/// to empty.
 ///
 /// # Errors
 /// A required field is missing.
@@ -123,7 +125,7 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
     let name = string_field(&card, "name").ok_or(InvalidAgentCard::Missing("name"))?;
     check_name(name)?;
     string_field(&card, "version").ok_or(InvalidAgentCard::Missing("version"))?;
-    let interfaces = interfaces(&card)?;
+    let interfaces = card_interfaces(&card)?;
     set_interfaces(&mut card, &interfaces);
     let empty = [
         ("description", json!("")),
@@ -139,14 +141,14 @@ pub fn normalize_card(card: Object) -> Result<Object, InvalidAgentCard> {
     Ok(card)
 }
 
-/// The interfaces of a card in A2A 1.0 format, the preferred one first.
-fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
+/// The interfaces of an agent card in A2A 1.0 format, the preferred one first.
+fn card_interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
     let supported = array_field(card, "supportedInterfaces")
         .iter()
         .filter_map(Value::as_object);
     let supported: Vec<_> = supported.map(with_both_transport_fields).collect();
     if !supported.is_empty() {
-        if !supported.iter().all(has_required_fields) {
+        if !supported.iter().all(is_complete_interface) {
             return Err(InvalidAgentCard::Missing("supportedInterfaces"));
         }
         return Ok(supported.into_iter().map(Value::Object).collect());
@@ -175,7 +177,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
         .iter()
         .filter_map(Value::as_object);
     for mut other in others.map(with_both_transport_fields) {
-        // Old cards often repeat the preferred interface in the list of the others.
+        // Cards from before A2A 1.0 often repeat the preferred interface in `additionalInterfaces`.
         if string_field(&other, "url") == Some(url) && string_field(&other, "transport") == Some(transport) {
             continue;
         }
@@ -183,7 +185,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
             .entry("protocolVersion")
             .or_insert_with(|| protocol_version.into());
         // Clients cannot call an interface without its address or transport.
-        if has_required_fields(&other) {
+        if is_complete_interface(&other) {
             all.push(Value::Object(other));
         }
     }
@@ -191,7 +193,7 @@ fn interfaces(card: &Object) -> Result<Vec<Value>, InvalidAgentCard> {
 }
 
 /// Whether an interface has all fields that A2A 1.0 requires.
-fn has_required_fields(interface: &Object) -> bool {
+fn is_complete_interface(interface: &Object) -> bool {
     let needed = ["url", "protocolBinding", "protocolVersion"];
     needed.iter().all(|name| string_field(interface, name).is_some())
 }
@@ -249,7 +251,7 @@ fn normalize_extended_card_flag(card: &mut Object) {
 pub struct Endpoint {
     /// Host name or IP address.
     pub address: String,
-    /// Port.
+    /// Port on which the agent listens.
     pub port: u16,
     /// Metadata of the instance, see [`Endpoint::build_instance_metadata`].
     pub metadata: Vec<(String, String)>,
@@ -278,7 +280,7 @@ impl Endpoint {
         fields.map(of_field).to_vec()
     }
 
-    fn field(&self, name: &str) -> Option<&str> {
+    fn metadata_value(&self, name: &str) -> Option<&str> {
         let wanted = format!("{ENDPOINT_METADATA_PREFIX}{name}__");
         let found = self.metadata.iter().find(|(key, _)| *key == wanted);
         found
@@ -288,31 +290,31 @@ impl Endpoint {
 
     fn url(&self) -> String {
         let is_encrypted = self
-            .field("supportTls")
+            .metadata_value("supportTls")
             .is_some_and(|text| text.eq_ignore_ascii_case("true"));
-        let scheme = match self.field("protocol") {
+        let scheme = match self.metadata_value("protocol") {
             Some(protocol) if !protocol.eq_ignore_ascii_case("http") => protocol,
             _ if is_encrypted => "https",
             _ => "http",
         };
         let mut url = format!("{scheme}://{}", address::join_host_port(&self.address, self.port));
-        if let Some(path) = self.field("path") {
+        if let Some(path) = self.metadata_value("path") {
             url.push_str(if path.starts_with('/') { "" } else { "/" });
             url.push_str(path);
         }
-        if let Some(query) = self.field("query") {
+        if let Some(query) = self.metadata_value("query") {
             url.push('?');
             url.push_str(query);
         }
         url
     }
 
-    fn interface(&self, card: &Object) -> Value {
+    fn to_card_interface(&self, card: &Object) -> Value {
         let transport = self
-            .field("transport")
+            .metadata_value("transport")
             .or_else(|| string_field(card, "preferredTransport"));
         let protocol_version = self
-            .field("protocolVersion")
+            .metadata_value("protocolVersion")
             .or_else(|| string_field(card, "protocolVersion"));
         let mut interface = json!({
             "url": self.url(),
@@ -320,20 +322,20 @@ impl Endpoint {
             "protocolBinding": transport,
             "protocolVersion": protocol_version,
         });
-        if let (Some(tenant), Some(fields)) = (self.field("tenant"), interface.as_object_mut()) {
+        if let (Some(tenant), Some(fields)) = (self.metadata_value("tenant"), interface.as_object_mut()) {
             fields.insert("tenant".to_owned(), tenant.into());
         }
         interface
     }
 }
 
-/// Replaces the endpoints of a card with the registered ones, if there are any. The first one with the preferred
-/// transport becomes the preferred endpoint: clients compare cards every ten seconds, so the choice must be stable.
-/// `endpoints` must be sorted.
+/// Replaces the endpoints of an agent card with the registered ones, if there are any. The first endpoint
+/// with the preferred transport becomes the preferred endpoint: clients compare cards every ten seconds, so
+/// the choice must be stable. `endpoints` must be sorted.
 pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     let mut all: Vec<_> = endpoints
         .iter()
-        .map(|endpoint| endpoint.interface(card))
+        .map(|endpoint| endpoint.to_card_interface(card))
         .collect();
     let transport = string_field(card, "preferredTransport").unwrap_or_default();
     let is_preferred = |interface: &Value| {
@@ -349,17 +351,18 @@ pub fn apply_registered_endpoints(card: &mut Object, endpoints: &[Endpoint]) {
     }
 }
 
-/// Field that marks the latest version.
+/// Name of the JSON field that marks the latest version of an agent.
 const LATEST_FIELD: &str = "latest";
 
 /// The fields shared by all versions of an agent, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Summary(pub Object);
+pub struct AgentSummary(pub Object);
 
-impl Summary {
-    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-    pub fn read(content: &[u8]) -> Option<Summary> {
-        summary::read(content).map(Summary)
+impl AgentSummary {
+    /// Parses an agent summary. `None` if it is not an object with a name, which can happen after a manual
+    /// edit.
+    pub fn parse(content: &[u8]) -> Option<AgentSummary> {
+        summary::parse_summary(content).map(AgentSummary)
     }
 
     /// Name of the agent.
@@ -372,10 +375,10 @@ impl Summary {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that specify none. Nacos servers can leave an agent without a latest version; then the
-    /// highest is used.
-    pub fn latest(&self) -> Option<&str> {
-        summary::latest(&self.0)
+    /// The version served when a client does not request one. Nacos servers can leave an agent without a
+    /// latest version; then the highest is used.
+    pub fn latest_version(&self) -> Option<&str> {
+        summary::latest_version(&self.0)
     }
 
     /// How the agent's endpoints are resolved: `URL` or `SERVICE`.
@@ -383,8 +386,8 @@ impl Summary {
         string_field(&self.0, "registrationType")
     }
 
-    /// Adds or updates a version. It becomes the latest if it is the first or if `as_latest` is set.
-    pub fn release(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
+    /// Adds or updates an agent version. It becomes the latest if it is the first or if `as_latest` is set.
+    pub fn release_version(&mut self, card: &Object, registration_type: &str, as_latest: bool, now_ms: i64) {
         let version = string_field(card, "version").unwrap_or_default().to_owned();
         let as_latest = as_latest || self.versions().next().is_none();
         let mut all = array_field(&self.0, "versionDetails").to_vec();
@@ -409,12 +412,12 @@ impl Summary {
         self.mark_latest();
     }
 
-    /// Removes a version. If it was the latest, the highest remaining one becomes the latest. Returns whether any
-    /// version remains.
-    pub fn remove(&mut self, version: &str) -> bool {
+    /// Removes an agent version. If it was the latest, the highest remaining one becomes the latest. Returns
+    /// whether any version remains.
+    pub fn remove_version(&mut self, version: &str) -> bool {
         let was_latest = string_field(&self.0, "latestPublishedVersion") == Some(version);
         let is_any_left = summary::remove_version(&mut self.0, version, LATEST_FIELD);
-        if was_latest && let Some(latest) = self.latest().map(str::to_owned) {
+        if was_latest && let Some(latest) = self.latest_version().map(str::to_owned) {
             self.0.insert("version".to_owned(), latest.into());
         }
         is_any_left
@@ -425,8 +428,8 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Serializes the summary as config content.
-    pub fn write(&self) -> String {
+    /// Serializes the agent summary as config content.
+    pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
 }
@@ -435,7 +438,7 @@ impl Summary {
 mod tests {
     use super::*;
 
-    fn object(value: Value) -> Object {
+    fn json_object(value: Value) -> Object {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),
@@ -457,12 +460,12 @@ mod tests {
 
     #[test]
     fn both_card_formats_normalise_identically() {
-        let old = object(
+        let old = json_object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "JSONRPC",
             "protocolVersion": "0.3.0", "skills": null, "supportsAuthenticatedExtendedCard": true,
             "additionalInterfaces": [{"url": "http://x/", "transport": "JSONRPC"}, {"url": "http://y/", "transport": "GRPC"}]}),
         );
-        let new = object(
+        let new = json_object(
             json!({"name": "a", "version": "1", "capabilities": {"extendedAgentCard": true},
             "supportedInterfaces": [
                 {"url": "http://x/", "protocolBinding": "JSONRPC", "protocolVersion": "0.3.0"},
@@ -483,7 +486,7 @@ mod tests {
     #[test]
     fn card_gets_protocol_defaults() {
         let card =
-            normalize_card(object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
+            normalize_card(json_object(json!({"name": "a", "version": "1", "url": "http://x/"}))).expect("a card");
         assert_eq!(
             [&card["preferredTransport"], &card["protocolVersion"]],
             ["JSONRPC", "0.3.0"]
@@ -492,7 +495,7 @@ mod tests {
 
     #[test]
     fn error_names_missing_card_field() {
-        let refused = |card: Value| normalize_card(object(card)).expect_err("no card").to_string();
+        let refused = |card: Value| normalize_card(json_object(card)).expect_err("no card").to_string();
         assert!(refused(json!({"version": "1"})).contains("agentCard.name"));
         assert!(refused(json!({"name": "a"})).contains("agentCard.version"));
         assert!(refused(json!({"name": "a", "version": "1"})).contains("agentCard.supportedInterfaces"));
@@ -503,7 +506,7 @@ mod tests {
 
     #[test]
     fn registered_endpoints_replace_card_endpoints() {
-        let card = object(
+        let card = json_object(
             json!({"name": "a", "version": "1", "url": "http://x/", "preferredTransport": "jsonrpc",
             "protocolVersion": "0.3.0"}),
         );
@@ -514,7 +517,7 @@ mod tests {
         let at = |address: &str, sent: Value| Endpoint {
             address: address.to_owned(),
             port: 80,
-            metadata: Endpoint::build_instance_metadata(&object(sent)),
+            metadata: Endpoint::build_instance_metadata(&json_object(sent)),
         };
         let endpoints = [
             at("fd00::1", json!({"transport": "GRPC", "supportTls": true})),
@@ -535,20 +538,23 @@ mod tests {
 
     #[test]
     fn summary_tracks_versions() {
-        let card = |version: &str| object(json!({"name": "a", "version": version, "description": version}));
-        let mut summary = Summary::default();
-        summary.release(&card("1.0.0"), "SERVICE", false, 0);
-        summary.release(&card("2.0.0"), "URL", false, 1_000);
+        let card = |version: &str| json_object(json!({"name": "a", "version": version, "description": version}));
+        let mut summary = AgentSummary::default();
+        summary.release_version(&card("1.0.0"), "SERVICE", false, 0);
+        summary.release_version(&card("2.0.0"), "URL", false, 1_000);
         assert_eq!(
-            (summary.latest(), summary.registration_type()),
+            (summary.latest_version(), summary.registration_type()),
             (Some("1.0.0"), Some("SERVICE"))
         );
-        assert!(summary.remove("1.0.0"));
+        assert!(summary.remove_version("1.0.0"));
         assert_eq!(
-            (summary.latest(), &summary.0["versionDetails"][0]["latest"]),
+            (summary.latest_version(), &summary.0["versionDetails"][0]["latest"]),
             (Some("2.0.0"), &json!(true))
         );
-        assert!(!summary.remove("2.0.0"));
-        assert_eq!(Summary::read(summary.write().as_bytes()), Some(summary));
+        assert!(!summary.remove_version("2.0.0"));
+        assert_eq!(
+            AgentSummary::parse(summary.to_config_content().as_bytes()),
+            Some(summary)
+        );
     }
 }

@@ -30,9 +30,9 @@ pub struct AiResourceSettings {
     pub description: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
-    /// Whether the resource is publicly readable.
+    /// Whether the prompt or skill is publicly readable.
     pub is_public: bool,
-    /// Whether an operator has disabled the resource.
+    /// Whether an operator has disabled the prompt or skill.
     pub is_disabled: bool,
 }
 
@@ -61,20 +61,23 @@ pub struct ExportedAiVersion {
     pub message: String,
     /// Creation time, as Unix time in milliseconds.
     pub created_ms: i64,
-    /// MD5 of the content, if the source lists it.
+    /// MD5 of the content, if the source registry reports it.
     #[serde(skip)]
     pub md5: Option<Md5>,
     /// The stored content; empty until it has been fetched.
-    #[serde(serialize_with = "write_content", deserialize_with = "read_content")]
+    #[serde(
+        serialize_with = "serialize_content",
+        deserialize_with = "deserialize_content"
+    )]
     #[cfg_attr(feature = "openapi", schemars(with = "String", extend("contentEncoding" = "base64")))]
     pub content: Bytes,
 }
 
-fn write_content<S: Serializer>(content: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
+fn serialize_content<S: Serializer>(content: &Bytes, serializer: S) -> Result<S::Ok, S::Error> {
     serializer.serialize_str(&STANDARD.encode(content))
 }
 
-fn read_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
+fn deserialize_content<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Bytes, D::Error> {
     let decoded = STANDARD.decode(String::deserialize(deserializer)?);
     decoded.map(Bytes::from).map_err(serde::de::Error::custom)
 }
@@ -84,7 +87,7 @@ impl ExportedAiVersion {
     ///
     /// # Errors
     /// The reason why this registry cannot store the version.
-    pub fn check(&self) -> Result<(), String> {
+    pub fn validate(&self) -> Result<(), String> {
         if Version::parse_short(&self.version).is_none() || self.version.trim() != self.version {
             return Err("the version is not a semantic version such as 1.0.0".to_owned());
         }
@@ -95,11 +98,11 @@ impl ExportedAiVersion {
                 "the author, message and description must each have at most {DESCRIPTION_CHARS_MAX} characters"
             ));
         }
-        check_tags(&self.settings.tags).map_err(|refusal| refusal.to_string())?;
+        check_tags(&self.settings.tags).map_err(|rejection| rejection.to_string())?;
         match self.kind {
-            Kind::Prompt => match Prompt::read(&self.content) {
+            Kind::Prompt => match Prompt::from_json(&self.content) {
                 Ok(prompt) if prompt.template.len() <= TEMPLATE_BYTES_MAX => Ok(()),
-                Ok(_) => Err(format!("the template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
+                Ok(_) => Err(format!("the prompt template exceeds {} KiB", TEMPLATE_BYTES_MAX >> 10)),
                 Err(error) => Err(format!("the content is not a valid prompt: {error}")),
             },
             Kind::Skill => match Skill::from_zip(&self.content) {
@@ -119,7 +122,7 @@ impl ExportedAiVersion {
     }
 
     /// Lists the properties, other than content, that differ from another version with the same number.
-    pub fn differences(
+    pub fn differing_properties(
         &self,
         state: State,
         labels: &[Box<str>],
@@ -148,9 +151,9 @@ impl std::fmt::Display for ExportedAiVersion {
 }
 
 impl Resource {
-    /// Lists the properties that differ from `copy`, whose content has this MD5; `None` if there is no version with
-    /// that number.
-    pub fn differences(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
+    /// Lists the properties in which the stored version differs from the exported version `copy`, whose
+    /// content has the given MD5. Returns `None` if that version is not stored.
+    pub fn differing_properties(&self, copy: &ExportedAiVersion, md5: Option<Md5>) -> Option<Vec<&'static str>> {
         let stored = self.version(&copy.version)?;
         let labels = self
             .labels
@@ -164,7 +167,7 @@ impl Resource {
             is_disabled: self.is_disabled,
         };
         let content = md5.is_some_and(|md5| md5 != stored.md5).then_some("content");
-        let others = copy.differences(stored.state, &labels, &settings);
+        let others = copy.differing_properties(stored.state, &labels, &settings);
         Some(content.into_iter().chain(others).collect())
     }
 
@@ -245,18 +248,18 @@ mod tests {
         );
         second.settings.is_disabled = true;
         let mut resource = Resource::default();
-        assert_eq!(resource.differences(&first, None), None);
+        assert_eq!(resource.differing_properties(&first, None), None);
         resource.import_version(&first, false).expect("it is new");
         resource.revision = 1;
         assert_eq!(
-            resource.differences(&first, Some(Md5::of(&first.content))),
+            resource.differing_properties(&first, Some(Md5::of(&first.content))),
             Some(vec![])
         );
         resource.import_version(&second, false).expect("another version");
-        let differences = resource.differences(&second, Some(Md5::of(b"other")));
+        let differences = resource.differing_properties(&second, Some(Md5::of(b"other")));
         assert_eq!(differences, Some(vec!["content", "labels", "enabled"]));
         resource.import_version(&second, true).expect("it is replaced");
-        assert_eq!(resource.differences(&second, None), Some(vec![]));
+        assert_eq!(resource.differing_properties(&second, None), Some(vec![]));
         assert_eq!(resource.versions.len(), 2);
     }
 
@@ -268,7 +271,7 @@ mod tests {
             serde_json::from_str::<ExportedAiVersion>(&sent).ok().as_ref(),
             Some(&good)
         );
-        assert_eq!(good.check(), Ok(()));
+        assert_eq!(good.validate(), Ok(()));
         let [mut no_prompt, mut no_zip] = [good.clone(), good];
         no_prompt.content = Bytes::from_static(b"Hi");
         no_zip.kind = Kind::Skill;
@@ -278,7 +281,7 @@ mod tests {
             exported_version("a\0b", State::Online),
             exported_version("", State::Online),
         ] {
-            assert!(bad.check().is_err(), "{bad}");
+            assert!(bad.validate().is_err(), "{bad}");
         }
     }
 }

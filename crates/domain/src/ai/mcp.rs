@@ -3,19 +3,19 @@
 //!
 //! | content | group | Data ID |
 //! |---|---|---|
-//! | [`Summary`]: the fields shared by all versions, and the list of versions | [`MCP_SUMMARY_GROUP`] | `ID-mcp-versions.json` |
+//! | [`McpServerSummary`]: the fields shared by all versions, and the list of versions | [`MCP_SUMMARY_GROUP`] | `ID-mcp-versions.json` |
 //! | one version, without its tools | [`MCP_SERVER_GROUP`] | `ID-VERSION-mcp-server.json` |
 //! | tools of a version | [`MCP_TOOLS_GROUP`] | `ID-VERSION-mcp-tools.json` |
 //! | resources of a version | [`MCP_RESOURCES_GROUP`] | `ID-VERSION-mcp-resources.json` |
 
-mod hidden;
+mod hidden_versions;
 mod relocation;
 mod specification;
 
 use serde_json::{Value, json};
 
-pub use self::hidden::VersionTransition;
-pub use self::relocation::{relocate_config_content, relocate_specification, set_own_namespace};
+pub use self::hidden_versions::VersionTransition;
+pub use self::relocation::{relocate_config_content, relocate_specification, set_original_namespace};
 pub use self::specification::{
     InvalidEndpointSpec, add_generated_fields, add_service_reference, direct_address, generated_service,
 };
@@ -32,13 +32,14 @@ pub const MCP_SERVER_GROUP: &str = "mcp-server";
 pub const MCP_TOOLS_GROUP: &str = "mcp-tools";
 /// Config group of the resource specifications.
 pub const MCP_RESOURCES_GROUP: &str = "mcp-resources";
-/// Group of the services whose instances serve a version.
+/// Group of the services whose instances serve an MCP server version.
 pub const MCP_ENDPOINT_GROUP: &str = "mcp-endpoints";
 /// Tag of all configs that store MCP servers.
 pub const MCP_CONFIG_TAG: &str = "nacos.internal.config=mcp";
-/// Metadata key that marks a service which the registry created for a direct address and deletes with its version.
+/// Metadata key that marks a service which the registry created for a direct address and deletes with its MCP
+/// server version.
 pub const GENERATED_SERVICE_METADATA_KEY: &str = "__nacos.ai.mcp.service__";
-/// Instance metadata key for the version that the instance serves.
+/// Instance metadata key for the MCP server version that the instance serves.
 pub const INSTANCE_VERSION_KEY: &str = "_mcp_server_version";
 
 /// Server fields that are computed for each response, and therefore not stored.
@@ -51,12 +52,12 @@ pub const COMPUTED_FIELDS: [&str; 6] = [
     "toolSpec",
 ];
 
-/// Summary field that an operator uses to disable the server.
+/// Summary field that an operator uses to disable the MCP server.
 pub const ENABLED_FIELD: &str = "enabled";
 
 const SUMMARY_SUFFIX: &str = "-mcp-versions.json";
 
-/// Fields that a summary copies from the most recently published version.
+/// Fields that an MCP server summary copies from the most recently published version.
 const SHARED_FIELDS: [&str; 10] = [
     "name",
     "protocol",
@@ -70,28 +71,28 @@ const SHARED_FIELDS: [&str; 10] = [
     "capabilities",
 ];
 
-/// Data ID of a server's summary.
+/// Data ID of an MCP server's summary.
 pub fn summary_data_id(id: &str) -> String {
     format!("{id}{SUMMARY_SUFFIX}")
 }
 
-/// Extracts the server ID from the Data ID of a summary.
+/// Extracts the MCP server ID from the Data ID of a summary.
 pub fn parse_summary_data_id(data_id: &str) -> Option<&str> {
     data_id.strip_suffix(SUMMARY_SUFFIX)
 }
 
-/// Data ID of a version.
+/// Data ID of an MCP server version.
 pub fn version_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-server.json")
 }
 
-/// Extracts the server ID and the version from the Data ID of a version. Server IDs are UUIDs.
+/// Extracts the MCP server ID and the version from the Data ID of a version. Server IDs are UUIDs.
 pub fn parse_version_data_id(data_id: &str) -> Option<(&str, &str)> {
     let (id, rest) = data_id.strip_suffix("-mcp-server.json")?.split_at_checked(36)?;
     Some((id, rest.strip_prefix('-')?))
 }
 
-/// Groups and Data IDs of a version's configs, in the order in which gateways look them up.
+/// Groups and Data IDs of an MCP server version's configs, in the order in which gateways look them up.
 pub fn version_config_keys(id: &str, version: &str) -> [(&'static str, String); 3] {
     [
         (MCP_TOOLS_GROUP, tools_data_id(id, version)),
@@ -100,12 +101,12 @@ pub fn version_config_keys(id: &str, version: &str) -> [(&'static str, String); 
     ]
 }
 
-/// Data ID of a version's tools.
+/// Data ID of an MCP server version's tools.
 pub fn tools_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-tools.json")
 }
 
-/// Data ID of a version's resources.
+/// Data ID of an MCP server version's resources.
 pub fn resources_data_id(id: &str, version: &str) -> String {
     format!("{id}-{version}-mcp-resources.json")
 }
@@ -149,7 +150,7 @@ pub fn specification_version(server: &Object) -> Option<&str> {
         .or_else(|| string_field(server, "version"))
 }
 
-/// Whether a specification requests that its version become the latest.
+/// Whether an MCP server specification requests that its version become the latest.
 pub fn is_marked_latest(server: &Object) -> bool {
     let asked = server
         .get("versionDetail")
@@ -157,8 +158,8 @@ pub fn is_marked_latest(server: &Object) -> bool {
     asked == Some(&Value::Bool(true))
 }
 
-/// Whether clients start the server themselves, so that it has no address.
-pub fn is_local(server: &Object) -> bool {
+/// Whether clients start the MCP server as a local process, so that it has no address.
+pub fn is_local_process_server(server: &Object) -> bool {
     string_field(server, "protocol").is_some_and(|protocol| protocol.eq_ignore_ascii_case("stdio"))
 }
 
@@ -171,13 +172,13 @@ pub struct ServiceRef {
     pub group: String,
     /// Name of the service.
     pub service: String,
-    /// Protocol of its instances, if it is known.
+    /// Protocol of the service's instances, if known.
     pub protocol: Option<String>,
 }
 
 impl ServiceRef {
-    /// Parses a reference. All three parts of the name are required.
-    pub fn read(value: &Value) -> Option<ServiceRef> {
+    /// Parses a service reference. The namespace, group and service name are required.
+    pub fn parse(value: &Value) -> Option<ServiceRef> {
         let fields = value.as_object()?;
         let part = |name| string_field(fields, name).map(str::to_owned);
         Some(ServiceRef {
@@ -202,27 +203,29 @@ impl ServiceRef {
     }
 }
 
-/// Name of the MCP server, in the service's namespace, for which the registry creates this service.
+/// Returns the name of the MCP server that owns a generated service. The server is in the service's
+/// namespace.
 pub fn owning_server_name(service: &ServiceKey) -> Option<String> {
     server_name_from_service(service.name()).filter(|_| service.group() == MCP_ENDPOINT_GROUP)
 }
 
-/// Encodes a server name for use in its service names. A name that is invalid for a service is encoded like an agent
-/// name. A name that already looks encoded is encoded again, to avoid collisions with the services of another server.
+/// Encodes an MCP server name for use in its service names. A name that is invalid for a service is encoded
+/// like an agent name. A name that already looks encoded is encoded again, to avoid collisions with the
+/// services of another server.
 fn encode_server_name(name: &str) -> String {
-    if validate::service_name(name).is_ok() && agent::unescape(name).is_none() {
+    if validate::service_name(name).is_ok() && agent::unescape_name(name).is_none() {
         return name.to_owned();
     }
-    agent::escape(name)
+    agent::escape_name(name)
 }
 
-/// Extracts the server name from the name of a service that the registry created.
+/// Extracts the MCP server name from the name of a service that the registry created.
 fn server_name_from_service(service: &str) -> Option<String> {
     let name = name_from_service_name(service)?;
-    Some(agent::unescape(name).unwrap_or_else(|| name.to_owned()))
+    Some(agent::unescape_name(name).unwrap_or_else(|| name.to_owned()))
 }
 
-/// The service in which the instances that serve a version register.
+/// Returns the service in which the backend instances of an MCP server version register.
 pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     let remote = server.get("remoteServerConfig")?.as_object()?;
     // With the protocol `http`, the backend is an application that does not speak MCP. A gateway in front of it serves
@@ -232,15 +235,15 @@ pub fn backend_service_ref(server: &Object) -> Option<ServiceRef> {
     {
         return Some(front);
     }
-    ServiceRef::read(remote.get("serviceRef")?)
+    ServiceRef::parse(remote.get("serviceRef")?)
 }
 
-/// All services that a specification refers to.
+/// All services that an MCP server specification refers to.
 pub fn service_references(server: &Object) -> Vec<ServiceRef> {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return Vec::new();
     };
-    let back = remote.get("serviceRef").and_then(ServiceRef::read);
+    let back = remote.get("serviceRef").and_then(ServiceRef::parse);
     back.into_iter()
         .chain(frontend_service_refs(remote).flatten())
         .collect()
@@ -251,10 +254,10 @@ fn frontend_service_refs(remote: &Object) -> impl Iterator<Item = Option<Service
     let front = array_field(remote, "frontEndpointConfigList").iter();
     front
         .filter(|one| one.get("endpointType").is_some_and(|kind| kind == "REF"))
-        .map(|one| ServiceRef::read(one.get("endpointData")?))
+        .map(|one| ServiceRef::parse(one.get("endpointData")?))
 }
 
-/// Sets the service reference of a specification.
+/// Sets the service reference of an MCP server specification.
 pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
     let remote = server.entry("remoteServerConfig").or_insert_with(|| json!({}));
     if !remote.is_object() {
@@ -268,21 +271,21 @@ pub fn set_service_ref(server: &mut Object, service: &ServiceRef) {
 /// Address and port of an instance.
 pub type Address = (String, u16);
 
-/// Backend and frontend addresses of a version. `instances` must return the addresses of a service in a stable order,
-/// because clients compare entire responses.
-pub fn addresses(
+/// Backend and frontend addresses of an MCP server version. `instances` must return the addresses of a
+/// service in a stable order, because clients compare entire responses.
+pub fn resolve_endpoints(
     server: &Object,
     instances: impl Fn(&ServiceRef) -> Vec<Address>,
 ) -> (Vec<Value>, Vec<Value>) {
     let Some(remote) = server.get("remoteServerConfig").and_then(Value::as_object) else {
         return (Vec::new(), Vec::new());
     };
-    let service = remote.get("serviceRef").and_then(ServiceRef::read);
+    let service = remote.get("serviceRef").and_then(ServiceRef::parse);
     let back: Vec<_> = service.iter().flat_map(&instances).collect();
     let protocol = service.and_then(|service| service.protocol);
     let back = back.iter().map(|address| {
         let path = remote.get("exportPath").cloned();
-        endpoint(address, protocol.clone().map(Value::from), path, None)
+        endpoint_json(address, protocol.clone().map(Value::from), path, None)
     });
     let back: Vec<_> = back.collect();
     let mut front = Vec::new();
@@ -292,11 +295,11 @@ pub fn addresses(
     {
         let filled = |address: &Address| {
             let field = |name: &str| one.get(name).cloned();
-            endpoint(address, field("protocol"), field("path"), field("headers"))
+            endpoint_json(address, field("protocol"), field("path"), field("headers"))
         };
         match string_field(one, "endpointType") {
             Some("REF") => {
-                let service = one.get("endpointData").and_then(ServiceRef::read);
+                let service = one.get("endpointData").and_then(ServiceRef::parse);
                 front.extend(
                     service
                         .iter()
@@ -316,7 +319,7 @@ pub fn addresses(
     (back, front)
 }
 
-fn endpoint(
+fn endpoint_json(
     (address, port): &Address,
     protocol: Option<Value>,
     path: Option<Value>,
@@ -340,40 +343,42 @@ fn parse_host_port(text: &str, default_port: u16) -> Address {
     (host.to_owned(), port.unwrap_or(default_port))
 }
 
-/// Field that marks the latest version.
+/// Name of the JSON field that marks the latest version of an MCP server.
 const IS_LATEST_FIELD: &str = "is_latest";
 
-/// The fields shared by all versions of a server, and the list of versions.
+/// The fields shared by all versions of an MCP server, and the list of versions.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Summary(pub Object);
+pub struct McpServerSummary(pub Object);
 
-impl Summary {
-    /// Parses a summary. `None` if it is not an object with a name, which can happen after a manual edit.
-    pub fn read(content: &[u8]) -> Option<Summary> {
-        summary::read(content).map(Summary)
+impl McpServerSummary {
+    /// Parses an MCP server summary. `None` if it is not an object with a name, which can happen after a
+    /// manual edit.
+    pub fn parse(content: &[u8]) -> Option<McpServerSummary> {
+        summary::parse_summary(content).map(McpServerSummary)
     }
 
-    /// Name of the server.
+    /// Name of the MCP server.
     pub fn name(&self) -> &str {
         string_field(&self.0, "name").unwrap_or_default()
     }
 
-    /// Versions of the server, in the order in which they were released.
+    /// Versions of the MCP server, in the order in which they were released.
     pub fn versions(&self) -> impl Iterator<Item = &str> {
         summary::versions(&self.0)
     }
 
-    /// The version for clients that specify none. Falls back to the highest version if none is marked as latest.
-    pub fn latest(&self) -> Option<&str> {
-        summary::latest(&self.0)
+    /// The version served when a client does not request one. Falls back to the highest version if none is
+    /// marked as latest.
+    pub fn latest_version(&self) -> Option<&str> {
+        summary::latest_version(&self.0)
     }
 
-    /// The versions as clients see them.
+    /// Returns the details of all published versions, as sent to clients.
     pub fn all_versions(&self) -> Value {
         summary::version_details_with_latest_flag(&self.0, IS_LATEST_FIELD)
     }
 
-    /// One version as clients see it.
+    /// Returns the details of one published version, as sent to clients.
     pub fn version(&self, version: &str) -> Option<Value> {
         let Value::Array(all) = self.all_versions() else {
             return None;
@@ -396,7 +401,7 @@ impl Summary {
             None => all.push(detail),
         }
         self.0.insert("versionDetails".to_owned(), all.into());
-        self.remove_hidden(&version);
+        self.remove_hidden_version(&version);
         if as_latest || is_first {
             self.copy_shared_fields(server);
             self.0.insert("latestPublishedVersion".to_owned(), version.into());
@@ -404,7 +409,8 @@ impl Summary {
         self.mark_latest();
     }
 
-    /// Copies the shared fields from one version. A disabled server stays disabled.
+    /// Copies the fields that all versions share from one version into the summary. A disabled MCP server
+    /// stays disabled.
     pub fn copy_shared_fields(&mut self, server: &Object) {
         let common = SHARED_FIELDS.iter().filter_map(|name| {
             let value = server.get(*name).filter(|value| !value.is_null())?;
@@ -430,7 +436,7 @@ impl Summary {
         self.0.insert("versionDetails".to_owned(), marked);
     }
 
-    /// Adds the fields that clients receive with a version to its specification.
+    /// Adds the computed response fields to the specification of a version.
     pub fn add_response_fields(&self, server: &mut Object, id: &str, namespace: &NamespaceId, version: &str) {
         let shown = [
             ("id", Some(id.into())),
@@ -449,9 +455,9 @@ impl Summary {
         );
     }
 
-    /// Converts the summary into a list item.
+    /// Converts the MCP server summary into a list item.
     pub fn into_list_item(mut self) -> Object {
-        if let Some(latest) = self.latest().map(str::to_owned) {
+        if let Some(latest) = self.latest_version().map(str::to_owned) {
             let detail = self.version(&latest).unwrap_or_default();
             self.0.insert("versionDetail".to_owned(), detail);
             self.0.insert("version".to_owned(), latest.into());
@@ -460,7 +466,7 @@ impl Summary {
         self.0
     }
 
-    /// Serializes the summary as config content.
+    /// Serializes the MCP server summary as config content.
     pub fn to_config_content(&self) -> String {
         Value::Object(self.0.clone()).to_string()
     }
@@ -470,7 +476,7 @@ impl Summary {
 mod tests {
     use super::*;
 
-    fn object(value: Value) -> Object {
+    fn json_object(value: Value) -> Object {
         match value {
             Value::Object(fields) => fields,
             other => panic!("{other}"),
@@ -498,14 +504,14 @@ mod tests {
     #[test]
     fn summary_tracks_versions() {
         let server = |version: &str| {
-            object(
+            json_object(
                 json!({"name": "weather", "protocol": "mcp-sse", "versionDetail": {"version": version},
                 "description": version, "frontProtocol": null}),
             )
         };
-        let mut summary = Summary::default();
+        let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1.0.0"), false, 0);
-        assert_eq!(summary.latest(), Some("1.0.0"), "the first version is the latest");
+        assert_eq!(summary.latest_version(), Some("1.0.0"), "the first version is the latest");
         summary.release_version("7", &server("1.10.0"), false, 1_000);
         summary.release_version("7", &server("1.9.0"), true, 2_000);
         assert_eq!(
@@ -513,29 +519,29 @@ mod tests {
             ["1.0.0", "1.10.0", "1.9.0"]
         );
         assert_eq!(
-            (summary.latest(), &summary.0["description"]),
+            (summary.latest_version(), &summary.0["description"]),
             (Some("1.9.0"), &json!("1.9.0"))
         );
-        let again = Summary::read(summary.to_config_content().as_bytes()).expect("a summary");
+        let again = McpServerSummary::parse(summary.to_config_content().as_bytes()).expect("a summary");
         assert_eq!(again, summary);
         assert_eq!(
             summary.version("1.9.0"),
             Some(json!({"version": "1.9.0", "release_date": "1970-01-01T00:00:02Z", "is_latest": true}))
         );
         assert!(summary.remove_version("1.9.0"));
-        assert_eq!(summary.latest(), Some("1.10.0"));
+        assert_eq!(summary.latest_version(), Some("1.10.0"));
         assert!(summary.remove_version("1.0.0"));
         assert!(!summary.remove_version("1.10.0"));
-        assert_eq!(summary.latest(), None);
+        assert_eq!(summary.latest_version(), None);
         for wrong in ["", "[]", "{}", r#"{"name":""}"#, r#"{"name":7}"#] {
-            assert_eq!(Summary::read(wrong.as_bytes()), None, "{wrong}");
+            assert_eq!(McpServerSummary::parse(wrong.as_bytes()), None, "{wrong}");
         }
     }
 
     #[test]
     fn version_changes_keep_server_disabled() {
-        let server = |version: &str| object(json!({"name": "weather", "version": version, "enabled": true}));
-        let mut summary = Summary::default();
+        let server = |version: &str| json_object(json!({"name": "weather", "version": version, "enabled": true}));
+        let mut summary = McpServerSummary::default();
         summary.release_version("7", &server("1"), true, 0);
         assert_eq!(summary.0[ENABLED_FIELD], true);
         summary.0.insert(ENABLED_FIELD.to_owned(), false.into());
@@ -549,7 +555,7 @@ mod tests {
 
     #[test]
     fn addresses_come_from_referenced_services() {
-        let server = object(json!({"protocol": "http", "remoteServerConfig": {
+        let server = json_object(json!({"protocol": "http", "remoteServerConfig": {
             "exportPath": "/sse",
             "serviceRef": {"namespaceId": "public", "groupName": "g", "serviceName": "back", "transportProtocol": "http"},
             "frontEndpointConfigList": [
@@ -560,7 +566,7 @@ mod tests {
             ],
         }}));
         let instances = |service: &ServiceRef| vec![(format!("10.0.0.{}", service.service.len()), 80)];
-        let (back, front) = addresses(&server, instances);
+        let (back, front) = resolve_endpoints(&server, instances);
         let first = json!({"address": "10.0.0.4", "port": 80, "protocol": "http", "path": "/sse"});
         assert_eq!(back, std::slice::from_ref(&first));
         let others = [
@@ -572,8 +578,8 @@ mod tests {
             backend_service_ref(&server).map(|service| service.service),
             Some("front".to_owned())
         );
-        let mut local = object(json!({"protocol": "stdio"}));
-        assert!(is_local(&local) && backend_service_ref(&local).is_none());
+        let mut local = json_object(json!({"protocol": "stdio"}));
+        assert!(is_local_process_server(&local) && backend_service_ref(&local).is_none());
         let service = ServiceRef {
             group: "g".to_owned(),
             ..ServiceRef::default()

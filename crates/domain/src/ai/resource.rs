@@ -21,18 +21,18 @@ use serde::{Deserialize, Serialize};
 use super::version::Version;
 use crate::model::{Md5, NamespaceId};
 
-/// Maximum number of versions of a resource.
+/// Maximum number of versions of a prompt or skill.
 pub const VERSIONS_MAX: usize = 2_000;
-/// Maximum number of labels, and of tags, of a resource.
+/// Maximum number of labels, and of tags, of a prompt or skill.
 pub const LABELS_MAX: usize = 100;
 /// Maximum length of a label, a tag, an owner or a name, in bytes.
 pub const NAME_BYTES_MAX: usize = 128;
 /// Maximum length of a description or a message, in characters.
 pub const DESCRIPTION_CHARS_MAX: usize = 2_048;
-/// The label reserved by the server.
+/// The reserved label that always points to the highest online version.
 pub const LATEST_LABEL: &str = "latest";
 
-/// Kind of a resource.
+/// The type of an AI resource: prompt or skill.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize, Deserialize)]
 #[cfg_attr(
     feature = "openapi",
@@ -48,7 +48,7 @@ pub enum Kind {
 }
 
 impl Kind {
-    /// Both kinds.
+    /// All AI resource kinds.
     pub const ALL: [Kind; 2] = [Kind::Prompt, Kind::Skill];
 
     /// Parses the output of [`Kind::as_str`].
@@ -56,7 +56,7 @@ impl Kind {
         Kind::ALL.into_iter().find(|kind| kind.as_str() == text)
     }
 
-    /// `prompt` or `skill`
+    /// Returns the name of the kind: `prompt` or `skill`.
     pub fn as_str(self) -> &'static str {
         match self {
             Kind::Prompt => "prompt",
@@ -65,14 +65,14 @@ impl Kind {
     }
 }
 
-/// Identifies a resource.
+/// Identifies a prompt or skill.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Key {
-    /// Kind of the resource.
+    /// Whether the key refers to a prompt or a skill.
     pub kind: Kind,
-    /// Namespace of the resource.
+    /// Namespace of the prompt or skill.
     pub namespace: NamespaceId,
-    /// Name of the resource.
+    /// Name of the prompt or skill.
     pub name: Box<str>,
 }
 
@@ -104,7 +104,7 @@ impl State {
     }
 }
 
-/// A version of a resource, without its content.
+/// A version of a prompt or skill, without its content.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct StoredVersion {
     /// The version number, such as `1.0.0`.
@@ -125,18 +125,18 @@ pub struct StoredVersion {
     pub modified_ms: i64,
 }
 
-/// A prompt or a skill.
+/// The metadata, labels and versions of a prompt or skill.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Resource {
-    /// Index of the log entry that last changed the resource; 0 for a new one.
+    /// Index of the log entry that last changed the prompt or skill; 0 for a new one.
     pub revision: u64,
-    /// Description of the resource.
+    /// Description of the prompt or skill.
     pub description: Box<str>,
-    /// Whether the resource is unavailable to clients, regardless of the states of its versions.
+    /// Whether the prompt or skill is unavailable to clients, regardless of the states of its versions.
     pub is_disabled: bool,
-    /// Whether the resource is publicly readable, if the server allows public access.
+    /// Whether the prompt or skill is publicly readable, if the server allows public access.
     pub is_public: bool,
-    /// The user who created the resource; empty if the request was not authenticated.
+    /// The user who created the prompt or skill; empty if the request was not authenticated.
     pub owner: Box<str>,
     /// Search tags.
     pub tags: Vec<Box<str>>,
@@ -161,20 +161,20 @@ pub struct Content {
     pub now_ms: i64,
 }
 
-/// A conditional write of a resource, as proposed to the Raft log.
+/// A conditional write of a prompt or skill, as proposed to the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct AiResourceWrite {
-    /// The resource.
+    /// Kind, namespace and name of the prompt or skill.
     pub key: Key,
     /// Revision that the change is based on; 0 for a new resource. The change is rejected if the revision differs.
     pub expected: u64,
-    /// The resource after the change; `None` removes it with all contents.
+    /// The prompt or skill after the change; `None` removes it with all contents.
     pub resource: Option<Resource>,
-    /// Contents by version. `None` removes one.
+    /// New content by version. `None` deletes the content of that version.
     pub contents: Vec<(Box<str>, Option<Bytes>)>,
 }
 
-/// Contents by version that a change stores; `None` removes one.
+/// The new content of each changed version. `None` deletes the content of that version.
 pub type VersionContentChanges = Vec<(Box<str>, Option<Bytes>)>;
 
 /// Reason why a change is rejected.
@@ -195,7 +195,7 @@ pub enum AiResourceError {
     /// The state of the version does not allow this change.
     #[error("version {version} is {}: this operation requires {wanted}", state.as_str())]
     State {
-        /// The version.
+        /// The version number.
         version: Box<str>,
         /// State of the version.
         state: State,
@@ -208,7 +208,7 @@ pub enum AiResourceError {
     /// A label points to the version.
     #[error("version {0} has the label {1}: move or remove the label first")]
     Labelled(Box<str>, Box<str>),
-    /// A limit is exceeded.
+    /// A limit on the versions, labels or tags of a prompt or skill is exceeded.
     #[error("{0}")]
     Limit(String),
 }
@@ -226,7 +226,7 @@ impl AiResourceError {
 }
 
 impl Resource {
-    /// A version by its number.
+    /// Looks up a version by its version number.
     pub fn version(&self, version: &str) -> Option<&StoredVersion> {
         self.versions.iter().find(|stored| &*stored.version == version)
     }
@@ -244,7 +244,7 @@ impl Resource {
     }
 
     /// The highest online version.
-    pub fn latest(&self) -> Option<&StoredVersion> {
+    pub fn latest_version(&self) -> Option<&StoredVersion> {
         self.online_versions()
             .max_by_key(|stored| Version::parse_short(&stored.version))
     }
@@ -266,10 +266,10 @@ impl Resource {
         };
         match (version, label) {
             (Some(version), _) => online(version),
-            (None, None | Some(LATEST_LABEL)) => self.latest(),
+            (None, None | Some(LATEST_LABEL)) => self.latest_version(),
             (None, Some(label)) => {
                 let labelled = self.labels.get(label).and_then(|version| online(version));
-                labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest()).flatten())
+                labelled.or_else(|| (kind == Kind::Prompt).then(|| self.latest_version()).flatten())
             }
         }
     }
@@ -293,13 +293,13 @@ impl Resource {
             return Err(AiResourceError::HasDraft(self.versions[at].version.clone()));
         }
         let replaced = draft.map(|at| (at, self.versions.remove(at)));
-        let version = match self.available_version(wanted) {
+        let version = match self.choose_unused_version(wanted) {
             Ok(version) => version,
-            Err(refusal) => {
+            Err(rejection) => {
                 if let Some((at, draft)) = replaced {
                     self.versions.insert(at, draft);
                 }
-                return Err(refusal);
+                return Err(rejection);
             }
         };
         let mut contents: VersionContentChanges = replaced
@@ -321,8 +321,9 @@ impl Resource {
         Ok((version, contents))
     }
 
-    /// Returns the requested version number, or the next one, if it is available.
-    fn available_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
+    /// Returns the requested version number or, by default, the next one. Fails if the number is not
+    /// available.
+    fn choose_unused_version(&self, wanted: Option<&str>) -> Result<Box<str>, AiResourceError> {
         let version: Box<str> = match wanted {
             Some(text) => {
                 let version = Version::parse(text)
@@ -338,13 +339,12 @@ impl Resource {
         Ok(version)
     }
 
-    /// Checks that another version can be added.
     pub(super) fn check_version_limit(&self) -> Result<(), AiResourceError> {
         if self.versions.len() < VERSIONS_MAX {
             return Ok(());
         }
         Err(AiResourceError::Limit(format!(
-            "a resource can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
+            "a prompt or skill can have at most {VERSIONS_MAX} versions: delete old ones with `rnacos prompt rm` or `skill \
              rm` and --keep"
         )))
     }
@@ -356,20 +356,20 @@ impl Resource {
     }
 
     /// The version that provides a skill's description: the latest or, if none is online, the most recently created.
-    pub fn description_version(&self) -> Option<&StoredVersion> {
-        self.latest().or(self.versions.last())
+    pub fn version_providing_description(&self) -> Option<&StoredVersion> {
+        self.latest_version().or(self.versions.last())
     }
 
-    /// Chooses the version for a skill upload, which may specify one. If that is not higher than all published
-    /// versions, the next version is used.
+    /// Chooses the version for a skill upload. If the version declared in the upload is not higher than all
+    /// published versions, the next version is used.
     pub fn choose_upload_version(&self, named: Option<Version>) -> Version {
         let newest = self
             .highest_published_version()
             .and_then(|stored| Version::parse_short(&stored.version));
         match (named, newest) {
-            (Some(named), Some(newest)) if named <= newest => newest.next(),
+            (Some(named), Some(newest)) if named <= newest => newest.next_patch(),
             (Some(named), _) => named,
-            (None, Some(newest)) => newest.next(),
+            (None, Some(newest)) => newest.next_patch(),
             (None, None) => Version::first(),
         }
     }
@@ -400,20 +400,20 @@ impl Resource {
         old.into_iter().map(|version| (version, None)).collect()
     }
 
-    /// The version that follows the highest one.
+    /// Returns the next version number after the highest existing version.
     pub fn next_version(&self) -> Version {
         let versions = self.versions.iter();
         let greatest = versions
             .filter_map(|stored| Version::parse_short(&stored.version))
             .max();
-        greatest.map_or_else(Version::first, |version| version.next())
+        greatest.map_or_else(Version::first, |version| version.next_patch())
     }
 
     /// Replaces the content of the draft.
     ///
     /// # Errors
     /// There is no draft.
-    pub fn change_draft(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
+    pub fn update_draft_content(&mut self, content: Content) -> Result<VersionContentChanges, AiResourceError> {
         let draft = self
             .versions
             .iter_mut()
@@ -447,7 +447,7 @@ impl Resource {
             Some(version) => version.into(),
             None => self.draft().ok_or(AiResourceError::NoDraft)?.version.clone(),
         };
-        self.transition(&version, now_ms, State::Online, "a draft", |state| {
+        self.transition_version(&version, now_ms, State::Online, "a draft", |state| {
             state == State::Draft
         })?;
         Ok(version)
@@ -458,7 +458,7 @@ impl Resource {
     /// # Errors
     /// There is no such version, or it was not submitted.
     pub fn publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Online, "a submitted version", |state| {
+        self.transition_version(version, now_ms, State::Online, "a submitted version", |state| {
             state != State::Draft
         })
     }
@@ -468,7 +468,7 @@ impl Resource {
     /// # Errors
     /// There is no such version.
     pub fn force_publish(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Online, "", |_| true)
+        self.transition_version(version, now_ms, State::Online, "", |_| true)
     }
 
     /// Takes a published version offline.
@@ -476,12 +476,12 @@ impl Resource {
     /// # Errors
     /// There is no such version, or it was not published.
     pub fn take_offline(&mut self, version: &str, now_ms: i64) -> Result<(), AiResourceError> {
-        self.transition(version, now_ms, State::Offline, "a published version", |state| {
+        self.transition_version(version, now_ms, State::Offline, "a published version", |state| {
             state != State::Draft
         })
     }
 
-    fn transition(
+    fn transition_version(
         &mut self,
         version: &str,
         now_ms: i64,
@@ -523,7 +523,7 @@ impl Resource {
                 .any(|label| label.is_empty() || label.len() > NAME_BYTES_MAX)
         {
             return Err(AiResourceError::Limit(format!(
-                "a resource can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
+                "a prompt or skill can have at most {LABELS_MAX} labels of 1 to {NAME_BYTES_MAX} bytes"
             )));
         }
         for version in labels.values() {
@@ -545,7 +545,7 @@ impl Resource {
     /// The labels as clients see them, with [`LATEST_LABEL`].
     pub fn labels_with_latest(&self) -> BTreeMap<Box<str>, Box<str>> {
         let latest = self
-            .latest()
+            .latest_version()
             .map(|stored| (LATEST_LABEL.into(), stored.version.clone()));
         self.labels.clone().into_iter().chain(latest).collect()
     }
@@ -559,7 +559,7 @@ pub fn parse_tags(text: &str) -> Vec<Box<str>> {
     tags.map(Box::from).collect()
 }
 
-/// Checks the tags of a resource.
+/// Checks the tags of a prompt or skill.
 ///
 /// # Errors
 /// A tag is too long, or there are too many.
@@ -626,7 +626,7 @@ mod tests {
         );
         assert_eq!(create_test_draft(&mut resource, Some("1.0.0")), "1.0.0");
         assert_eq!(resource.force_publish("1.0.0", 4), Ok(()));
-        assert_eq!(resource.latest().map(|stored| &*stored.version), Some("1.0.0"));
+        assert_eq!(resource.latest_version().map(|stored| &*stored.version), Some("1.0.0"));
         resource.take_offline("1.0.0", 5).expect("it was published");
         assert_eq!(
             resource
@@ -659,7 +659,7 @@ mod tests {
             .create_draft(None, true, content("y"))
             .expect("replaces it");
         assert_eq!((&*version, contents.len()), ("0.0.1", 2));
-        let changed = resource.change_draft(content("w")).expect("a draft");
+        let changed = resource.update_draft_content(content("w")).expect("a draft");
         assert_eq!(changed, [("0.0.1".into(), Some(Bytes::from_static(b"w")))]);
         assert_eq!(resource.delete_draft(), Ok(vec![("0.0.1".into(), None)]));
         assert_eq!(resource.delete_draft(), Err(AiResourceError::NoDraft));

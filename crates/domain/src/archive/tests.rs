@@ -38,7 +38,7 @@ fn read_archive(file: Bytes) -> Vec<(ConfigDescriptor, String)> {
     assert_eq!(archive.unrecognized_entries(), [] as [&str; 0]);
     let count = archive.configs().len();
     (0..count)
-        .map(|position| archive.config(position, 1 << 20).expect("a content"))
+        .map(|position| archive.read_config(position, 1 << 20).expect("a content"))
         .collect()
 }
 
@@ -249,10 +249,10 @@ fn archive_without_configs_is_rejected() {
         archive_from_entries(&[("export/.metadata.yml", list), ("G/a", "1")]),
     ];
     for file in loose {
-        let refused = open(file);
+        let rejected = open(file);
         assert!(
-            matches!(&refused, Err(ArchiveError::Empty { unrecognized }) if !unrecognized.is_empty()),
-            "{refused:?}"
+            matches!(&rejected, Err(ArchiveError::Empty { unrecognized }) if !unrecognized.is_empty()),
+            "{rejected:?}"
         );
     }
 }
@@ -327,21 +327,21 @@ fn empty_export_differs_from_lost_manifest() {
     let list = (".metadata.yml", "metadata: []\n");
     assert_eq!(told(&[list]), ".metadata.yml: it lists no configs");
     let lost = told(&[("g/a", "1"), (".metadata.yml", "")]);
-    assert_eq!(lost, ".metadata.yml: none of the files in the archive are listed");
+    assert_eq!(lost, ".metadata.yml: the manifest lists none of the files in the archive");
 }
 
 #[test]
 fn corruption_and_zip_bombs_are_reported() {
     for file in [&b""[..], b"hello", b"PK\x05\x06"] {
         let opened = open(Bytes::from_static(file));
-        assert!(matches!(opened, Err(ArchiveError::NoZip(_))), "{opened:?}");
+        assert!(matches!(opened, Err(ArchiveError::InvalidZip(_))), "{opened:?}");
     }
     let file = write_archive(
         ManifestFormat::V2,
         &[(config_descriptor("g", "a"), &"x".repeat(10_000))],
     );
     let mut archive = open(file.clone()).expect("an archive");
-    let reported = archive.config(0, 9_999).unwrap_err();
+    let reported = archive.read_config(0, 9_999).unwrap_err();
     assert!(reported.contains("exceeds 9999 bytes"), "{reported}");
     // Property: after changing any single byte, reading gives the same contents or an error.
     for place in 0..file.len() {
@@ -352,7 +352,7 @@ fn corruption_and_zip_bombs_are_reported() {
         };
         let count = archive.configs().len();
         for position in 0..count {
-            if let Ok((_, content)) = archive.config(position, 1 << 20) {
+            if let Ok((_, content)) = archive.read_config(position, 1 << 20) {
                 assert_eq!(content, "x".repeat(10_000), "byte {place}");
             }
         }

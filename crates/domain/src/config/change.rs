@@ -10,7 +10,7 @@ use bytes::Bytes;
 use super::gray::{GRAY_VERSIONS_MAX, NAME_MAX};
 use super::{
     ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayError, GrayRule, GrayVersions, HistoryId,
-    HistoryPosition, Operation,
+    PackedHistoryRange, Operation,
 };
 use crate::model::{Attributes, ConfigKey, ConfigType, HttpDate, Md5};
 
@@ -56,7 +56,7 @@ impl VersionSelector {
     }
 }
 
-/// Author, time, address and reason of a change. Set by the proposer.
+/// Author, time, address and reason of a config change. Set by the node that proposes the Raft entry.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Authorship {
     /// Unix time in milliseconds.
@@ -86,9 +86,9 @@ pub enum PublishPrecondition {
 /// values (nacos-protocol.md, "Configs over HTTP").
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Publish {
-    /// The config.
+    /// Key of the config to publish.
     pub key: ConfigKey,
-    /// UTF-8 text.
+    /// The config content, in UTF-8.
     pub content: Bytes,
     /// MD5 of the content, computed by the proposer.
     pub md5: Md5,
@@ -110,26 +110,26 @@ pub struct Publish {
     /// Data key of an encrypted config. The server stores the key without interpreting it.
     pub encrypted_data_key: String,
     /// Condition for the publish (compare and set).
-    pub expectation: PublishPrecondition,
+    pub precondition: PublishPrecondition,
     /// The version to publish.
-    pub variant: VersionSelector,
-    /// History imported from another registry, oldest first. It becomes the start of the config's history if that is
-    /// empty. Requires feature level 3.
-    pub earlier: Vec<ImportedChange>,
-    /// Author, time, address and reason.
+    pub version: VersionSelector,
+    /// History imported from another registry, oldest first. It is stored only if the config has no history
+    /// yet. Requires feature level 3.
+    pub imported_history: Vec<ImportedChange>,
+    /// Author, time, client address and reason of the config change.
     pub authorship: Authorship,
 }
 
 /// A config change recorded by another registry.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ImportedChange {
-    /// Kind of the change.
+    /// Kind of the config change.
     pub operation: Operation,
-    /// The content, see [`Operation`].
+    /// The config content before or after the change, depending on the [`Operation`].
     pub content: Bytes,
     /// Attributes of the version. `purpose`, `effect` and `schema` are not stored.
     pub attributes: Attributes,
-    /// Time of the change, as Unix time in milliseconds.
+    /// Time of the config change, as Unix time in milliseconds.
     pub at_ms: i64,
     /// Author; empty when unknown.
     pub user: Box<str>,
@@ -138,18 +138,18 @@ pub struct ImportedChange {
 }
 
 impl ImportedChange {
-    /// Converts the change into a local history row.
-    pub fn to_history_row(&self, key: &ConfigKey, numbers: ChangeIds) -> ConfigHistoryRow {
+    /// Converts the config change into a local history row.
+    pub fn to_history_row(&self, key: &ConfigKey, numbers: ConfigAndHistoryIds) -> ConfigHistoryRow {
         ConfigHistoryRow {
             id: numbers.history,
             key: key.clone(),
             config_id: numbers.config,
             operation: self.operation,
-            variant: VersionSelector::Formal,
+            version: VersionSelector::Formal,
             content: self.content.clone(),
             md5: Md5::of(&self.content),
             attributes: self.attributes.clone().into_shared(),
-            is_whole: true,
+            has_all_attributes: true,
             at_ms: self.at_ms,
             user: self.user.clone(),
             ip: self.ip.clone(),
@@ -176,9 +176,9 @@ impl Publish {
             effect: None,
             schema: None,
             encrypted_data_key: String::new(),
-            expectation: PublishPrecondition::None,
-            variant: VersionSelector::Formal,
-            earlier: Vec::new(),
+            precondition: PublishPrecondition::None,
+            version: VersionSelector::Formal,
+            imported_history: Vec::new(),
             authorship,
         }
     }
@@ -204,9 +204,9 @@ impl Publish {
             effect,
             schema,
             encrypted_data_key,
-            expectation: _,
-            variant: _,
-            earlier: _,
+            precondition: _,
+            version: _,
+            imported_history: _,
             authorship: _,
         } = self;
         let given = |text: &Option<String>| text.as_deref().map(Box::from);
@@ -228,17 +228,18 @@ impl Publish {
 /// A removal of one version of a config.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Removal {
-    /// The config.
+    /// Key of the config to remove.
     pub key: ConfigKey,
     /// Name of the gray version; `None` for the stable version.
-    pub variant: Option<String>,
-    /// Author, time, address and reason.
+    pub gray_name: Option<String>,
+    /// Author, time, client address and reason of the config change.
     pub authorship: Authorship,
 }
 
-/// IDs available to a change. They are derived from its log index and its position within the entry.
+/// The config ID and history ID reserved for a config change, derived from its log index and its position
+/// within the entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct ChangeIds {
+pub struct ConfigAndHistoryIds {
     /// ID for a newly created config or gray version.
     pub config: ConfigId,
     /// ID for the history row.
@@ -247,29 +248,29 @@ pub struct ChangeIds {
 
 /// The versions of a config before a change.
 #[derive(Clone, Copy, Debug)]
-pub struct VersionsBefore<'a> {
+pub struct VersionsBeforeChange<'a> {
     /// The stable version.
     pub formal: Option<&'a Entry>,
     /// The gray versions.
     pub grays: &'a GrayVersions,
     /// Whether gray version rows and history rows store all attributes. True from feature level 3.
-    pub keeps_all: bool,
+    pub stores_all_attributes: bool,
 }
 
-/// Result of a change. Every change adds exactly one history row.
+/// Result of a config change. Every change adds exactly one history row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigChangeResult {
     /// The versions to be stored.
-    pub after: VersionsAfter,
-    /// The history row of the change.
+    pub after: VersionsAfterChange,
+    /// The history row of the config change.
     pub history: ConfigHistoryRow,
-    /// Whether the change is visible to clients, because the content or a rule differs.
-    pub noticeable: bool,
+    /// Whether the config change is visible to clients, because the content or a gray rule differs.
+    pub affects_clients: bool,
 }
 
-/// The versions to be stored after a change.
+/// The versions to be stored after a config change.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub enum VersionsAfter {
+pub enum VersionsAfterChange {
     /// The new stable version.
     Formal(Box<EntryWithAuthor>),
     /// The stable version is removed.
@@ -294,56 +295,56 @@ pub enum PublishRejection {
 /// Computes the result of a publish.
 ///
 /// # Errors
-/// The publish is rejected and nothing changes.
+/// The expected MD5 does not match, or the gray version is invalid or exceeds the limit.
 pub fn publish(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
-    let mut edit = match &publish.variant {
+    let mut edit = match &publish.version {
         VersionSelector::Formal => publish_stable(before, publish, numbers),
         VersionSelector::Gray { name, rule } => publish_gray(before, publish, name, rule, numbers),
     }?;
-    edit.history.is_whole = before.keeps_all;
+    edit.history.has_all_attributes = before.stores_all_attributes;
     Ok(edit)
 }
 
 /// Computes the result of a removal; `None` if there is nothing to remove.
 pub fn remove(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     removal: &Removal,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Option<ConfigChangeResult> {
-    let (mut history, after) = match &removal.variant {
+    let (mut history, after) = match &removal.gray_name {
         None => {
             let history = stable_history_row(before.formal?, Operation::Delete, &removal.authorship, numbers);
-            (history, VersionsAfter::NoFormal)
+            (history, VersionsAfterChange::NoFormal)
         }
         Some(name) => {
             let gray = before.grays.by_name(name)?;
             let history = gray_history_row(gray, Operation::Delete, &removal.authorship, numbers);
-            let after = VersionsAfter::NoGray(
+            let after = VersionsAfterChange::NoGray(
                 name.as_str().into(),
                 before.grays.with_version_replaced(name, None),
             );
             (history, after)
         }
     };
-    history.is_whole = before.keeps_all;
+    history.has_all_attributes = before.stores_all_attributes;
     Some(ConfigChangeResult {
         after,
         history,
-        noticeable: true,
+        affects_clients: true,
     })
 }
 
 fn publish_stable(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     let old = before.formal;
-    check_expectation(publish, old.map(|entry| entry.md5))?;
+    check_precondition(publish, old.map(|entry| entry.md5))?;
     let now_ms = publish.authorship.now_ms;
     let entry = Entry {
         key: old.map_or_else(|| publish.key.clone(), |entry| entry.key.clone()),
@@ -357,44 +358,44 @@ fn publish_stable(
         created_ms: old.map_or(now_ms, |entry| entry.created_ms),
         modified_ms: now_ms,
         last_modified: HttpDate::from_ms(now_ms),
-        history: HistoryPosition::default(),
+        history: PackedHistoryRange::default(),
     };
     let history = match old {
         Some(old) => stable_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => stable_history_row(&entry, Operation::Insert, &publish.authorship, numbers),
     };
-    let noticeable = old.is_none_or(|old| old.md5 != entry.md5);
+    let affects_clients = old.is_none_or(|old| old.md5 != entry.md5);
     let detail = EntryWithAuthor {
         entry,
         user: publish.authorship.user.clone(),
         ip: publish.authorship.ip.clone(),
     };
     Ok(ConfigChangeResult {
-        after: VersionsAfter::Formal(Box::new(detail)),
+        after: VersionsAfterChange::Formal(Box::new(detail)),
         history,
-        noticeable,
+        affects_clients,
     })
 }
 
 fn publish_gray(
-    before: VersionsBefore<'_>,
+    before: VersionsBeforeChange<'_>,
     publish: &Publish,
     name: &str,
     rule: &GrayRule,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> Result<ConfigChangeResult, PublishRejection> {
     rule.check()?;
     if name.is_empty() || name.len() > NAME_MAX || name.contains(ConfigKey::SEPARATOR) {
         return Err(GrayError::RuleFormat.into());
     }
     let old = before.grays.by_name(name);
-    check_expectation(publish, old.map(|gray| gray.md5))?;
+    check_precondition(publish, old.map(|gray| gray.md5))?;
     if old.is_none() && before.grays.as_slice().len() >= GRAY_VERSIONS_MAX {
         return Err(GrayError::TooMany.into());
     }
     let now_ms = publish.authorship.now_ms;
     let mut attributes = publish.attributes(old.map(|gray| &*gray.attributes));
-    if !before.keeps_all {
+    if !before.stores_all_attributes {
         attributes = Attributes {
             kind: attributes.kind,
             app_name: attributes.app_name,
@@ -421,17 +422,17 @@ fn publish_gray(
         Some(old) => gray_history_row(old, Operation::Update, &publish.authorship, numbers),
         None => gray_history_row(&gray, Operation::Insert, &publish.authorship, numbers),
     };
-    let noticeable = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
+    let affects_clients = old.is_none_or(|old| old.md5 != gray.md5 || old.rule != gray.rule);
     let all = before.grays.with_version_replaced(name, Some(gray.clone()));
     Ok(ConfigChangeResult {
-        after: VersionsAfter::Gray(gray, all),
+        after: VersionsAfterChange::Gray(gray, all),
         history,
-        noticeable,
+        affects_clients,
     })
 }
 
-fn check_expectation(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
-    match (publish.expectation, stored) {
+fn check_precondition(publish: &Publish, stored: Option<Md5>) -> Result<(), PublishRejection> {
+    match (publish.precondition, stored) {
         (PublishPrecondition::Md5(expected), Some(stored)) if expected != stored => {
             Err(PublishRejection::CasMismatch)
         }
@@ -443,18 +444,18 @@ fn stable_history_row(
     entry: &Entry,
     operation: Operation,
     authorship: &Authorship,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> ConfigHistoryRow {
     ConfigHistoryRow {
         id: numbers.history,
         key: entry.key.clone(),
         config_id: entry.id,
         operation,
-        variant: VersionSelector::Formal,
+        version: VersionSelector::Formal,
         content: entry.content.clone(),
         md5: entry.md5,
         attributes: Arc::clone(&entry.attributes),
-        is_whole: false,
+        has_all_attributes: false,
         at_ms: authorship.now_ms,
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),
@@ -467,21 +468,21 @@ fn gray_history_row(
     gray: &Gray,
     operation: Operation,
     authorship: &Authorship,
-    numbers: ChangeIds,
+    numbers: ConfigAndHistoryIds,
 ) -> ConfigHistoryRow {
     ConfigHistoryRow {
         id: numbers.history,
         key: gray.key.clone(),
         config_id: gray.id,
         operation,
-        variant: VersionSelector::Gray {
+        version: VersionSelector::Gray {
             name: gray.name.clone(),
             rule: gray.rule.clone(),
         },
         content: gray.content.clone(),
         md5: gray.md5,
         attributes: Arc::clone(&gray.attributes),
-        is_whole: false,
+        has_all_attributes: false,
         at_ms: authorship.now_ms,
         user: authorship.user.as_str().into(),
         ip: authorship.ip.as_str().into(),

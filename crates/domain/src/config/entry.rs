@@ -19,8 +19,8 @@ pub struct Entry {
     pub key: ConfigKey,
     /// ID of the config.
     pub id: ConfigId,
-    /// UTF-8 text. It must have its own allocation, since a slice would keep an entire log entry or network frame in
-    /// memory.
+    /// The config content, in UTF-8. It must have its own allocation, since a slice would keep an entire log
+    /// entry or network frame in memory.
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,
@@ -28,33 +28,33 @@ pub struct Entry {
     pub md5_hex: Md5Hex,
     /// Attributes of the config.
     pub attributes: Arc<Attributes>,
-    /// Creation time on the proposer's clock, as Unix time in milliseconds.
+    /// Creation time on the proposing node's clock, as Unix time in milliseconds.
     pub created_ms: i64,
     /// Time of the latest publish, as Unix time in milliseconds.
     pub modified_ms: i64,
     /// `modified_ms` in the format of the `Last-Modified` header.
     pub last_modified: HttpDate,
-    /// Position of the history rows. Used only by the next write.
-    pub history: HistoryPosition,
+    /// Cached range of this config's history rows, which saves a table lookup on the next write.
+    pub history: PackedHistoryRange,
 }
 
-/// Position of a config's history rows, as packed by the state machine (`state/heads.rs`); 0 if it is not known. It is
-/// ignored when configs are compared.
+/// The range of a config's history rows, packed into 64 bits (`state/history_ranges.rs`); 0 if it is not
+/// known. It is ignored when configs are compared.
 #[derive(Clone, Copy, Debug, Default)]
-pub struct HistoryPosition(pub u64);
+pub struct PackedHistoryRange(pub u64);
 
-impl PartialEq for HistoryPosition {
-    fn eq(&self, _: &HistoryPosition) -> bool {
+impl PartialEq for PackedHistoryRange {
+    fn eq(&self, _: &PackedHistoryRange) -> bool {
         true
     }
 }
 
-impl Eq for HistoryPosition {}
+impl Eq for PackedHistoryRange {}
 
 /// The stable version of a config with the author of its latest publish, which is read from the tables.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct EntryWithAuthor {
-    /// The part that is kept in memory.
+    /// The config's content and metadata, as cached in memory.
     pub entry: Entry,
     /// Author of the latest publish (`createUser` in Nacos, which also overwrites it on every publish).
     pub user: String,

@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::{ConfigId, label_terms};
+use super::{ConfigId, label_expression};
 use crate::model::address;
 use crate::model::{Attributes, ConfigKey, HttpDate, Md5, Md5Hex};
 
-// The results of commands depend on the following limits, so they are part of the log format and can only change with a
-// new feature level (`state/tests/limits.rs`).
+// The results of commands depend on the following limits, so they are part of the Raft log format and can
+// only change with a new feature level (`state/tests/limits.rs`).
 
 /// Maximum number of gray versions of a config.
 pub const GRAY_VERSIONS_MAX: usize = 10;
@@ -19,11 +19,11 @@ pub const GRAY_VERSIONS_MAX: usize = 10;
 pub const BETA_GRAY_NAME: &str = "beta";
 /// Name prefix of tag-based gray versions.
 pub const TAG_PREFIX: &str = "tag_";
-/// Version of the rules, except those of [`RuleKind::LabelTerms`].
+/// Format version of all gray rules, except those of [`RuleKind::LabelTerms`].
 pub const RULE_VERSION: &str = "1.0.0";
 /// Maximum length of a gray version's name, in bytes. Names of beta and tag versions are always shorter.
 pub const NAME_MAX: usize = 128;
-/// Maximum length of a rule's expression in bytes.
+/// Maximum length of a gray rule's expression in bytes.
 pub const EXPRESSION_MAX: usize = 32 << 10;
 
 const BETA_PRIORITY: i32 = i32::MAX;
@@ -44,7 +44,7 @@ pub struct Gray {
     pub rule: GrayRule,
     /// ID of the gray version.
     pub id: ConfigId,
-    /// UTF-8 text in its own allocation, see [`super::Entry::content`].
+    /// The content in UTF-8, in its own allocation; see [`super::Entry::content`].
     pub content: Bytes,
     /// MD5 of the content.
     pub md5: Md5,
@@ -67,7 +67,7 @@ pub struct Gray {
 /// Selects the clients that see a gray version.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GrayRule {
-    /// Determines the meaning of the expression.
+    /// The rule type, which determines how `expression` is interpreted.
     pub kind: RuleKind,
     /// Version of the expression language.
     pub version: Box<str>,
@@ -78,7 +78,7 @@ pub struct GrayRule {
     pub priority: i32,
 }
 
-/// Kind of a rule.
+/// Kind of a gray rule.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum RuleKind {
     /// Matches clients whose address is in the list.
@@ -87,14 +87,14 @@ pub enum RuleKind {
     Tag,
     /// Matches clients whose connection has the labels. Requires feature level 2.
     Label,
-    /// Like `Label`, in the format of Nacos 3.2. Requires feature level 3.
+    /// Matches clients by a label expression in the Nacos 3.2 format (`tagv2`). Requires feature level 3.
     LabelTerms,
-    /// A kind unknown to this version. It matches no client.
+    /// A gray rule type unknown to this server version. It matches no client.
     Other(Box<str>),
 }
 
 impl RuleKind {
-    /// Parses the name of a rule kind.
+    /// Parses the name of a gray rule kind.
     pub fn from_name(name: &str) -> RuleKind {
         match name {
             "beta" => RuleKind::Beta,
@@ -105,7 +105,7 @@ impl RuleKind {
         }
     }
 
-    /// The name on the wire.
+    /// Returns the name of the gray rule kind in the Nacos API.
     pub fn as_str(&self) -> &str {
         match self {
             RuleKind::Beta => "beta",
@@ -123,19 +123,19 @@ pub enum GrayError {
     /// The config has too many gray versions (Nacos error code 20010).
     #[error("a config can have at most {GRAY_VERSIONS_MAX} gray versions")]
     TooMany,
-    /// The rule is malformed (Nacos error code 20011).
+    /// The gray rule is malformed (Nacos error code 20011).
     #[error("the gray rule has an invalid format")]
     RuleFormat,
-    /// The rule version is not supported (Nacos error code 20012).
+    /// The gray rule version is not supported (Nacos error code 20012).
     #[error("the gray rule has an unknown version")]
     RuleVersion,
-    /// The rule kind is not supported (Nacos error code 20013).
+    /// The gray rule kind is not supported (Nacos error code 20013).
     #[error("the gray rule has an unknown type")]
     RuleKind,
 }
 
 impl GrayRule {
-    /// A rule for clients with one of these addresses, separated by commas.
+    /// A gray rule for clients with one of these addresses, separated by commas.
     pub fn beta(ips: &str) -> GrayRule {
         let version = RULE_VERSION.into();
         GrayRule {
@@ -146,7 +146,7 @@ impl GrayRule {
         }
     }
 
-    /// A rule for clients with this tag.
+    /// A gray rule for clients with this tag.
     pub fn tag(tag: &str) -> GrayRule {
         let version = RULE_VERSION.into();
         GrayRule {
@@ -157,7 +157,7 @@ impl GrayRule {
         }
     }
 
-    /// Checks a rule before it is published.
+    /// Checks a gray rule before it is published.
     ///
     /// # Errors
     /// The reason why the rule is invalid. A stored rule can fail the check too, if it was written by a newer version.
@@ -167,7 +167,7 @@ impl GrayRule {
         }
         let is_long = self.expression.len() > EXPRESSION_MAX;
         if self.kind == RuleKind::LabelTerms {
-            label_terms::check(&self.version, &self.expression)?;
+            label_expression::check(&self.version, &self.expression)?;
             return if is_long {
                 Err(GrayError::RuleFormat)
             } else {
@@ -196,15 +196,15 @@ impl GrayRule {
     pub fn first_invalid_address(&self) -> Option<&str> {
         let parts = self.expression.split(',').map(str::trim);
         let mut given = parts.filter(|part| !part.is_empty());
-        given.find(|part| self.kind == RuleKind::Beta && !is_address(part))
+        given.find(|part| self.kind == RuleKind::Beta && !is_ip_or_host_name(part))
     }
 
-    /// Returns whether the rule matches this client.
+    /// Returns whether the gray rule matches this client.
     pub fn matches(&self, client: &Client<'_>) -> bool {
         let is_known = &*self.version == RULE_VERSION;
         match self.kind {
             RuleKind::LabelTerms => {
-                label_terms::evaluate(&self.version, &self.expression, |name| client.label(name))
+                label_expression::evaluate(&self.version, &self.expression, |name| client.label(name))
             }
             _ if !is_known => false,
             RuleKind::Beta => self
@@ -223,7 +223,7 @@ impl GrayRule {
 
 /// Returns whether the string is an IP address or a host name. SDKs can be configured to send a host name instead of an
 /// IP address.
-fn is_address(text: &str) -> bool {
+fn is_ip_or_host_name(text: &str) -> bool {
     let (address, _zone) = address::strip_brackets(text)
         .split_once('%')
         .unwrap_or((address::strip_brackets(text), ""));
@@ -239,7 +239,7 @@ pub struct Client<'a> {
     pub ip: &'a str,
     /// Tag (`Vipserver-Tag` header), if there is one.
     pub tag: Option<&'a str>,
-    /// Labels of its connection; `None` for requests over HTTP.
+    /// Labels of the client's gRPC connection; `None` for requests over HTTP.
     pub labels: Option<&'a ClientLabels>,
 }
 
@@ -292,7 +292,7 @@ impl GrayVersions {
     }
 
     /// The gray version that this client sees, if any.
-    pub fn select(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
+    pub fn select_for_client(&self, client: &Client<'_>) -> Option<&Arc<Gray>> {
         self.0.iter().find(|gray| gray.rule.matches(client))
     }
 
@@ -364,7 +364,7 @@ mod tests {
         assert!(!rule("env=blue,zone=b").matches(&client) && !rule("region=x").matches(&client));
         let terms = |expression: &str| GrayRule {
             kind: RuleKind::from_name("tagv2"),
-            version: label_terms::required_format_version(expression).into(),
+            version: label_expression::required_format_version(expression).into(),
             ..rule(expression)
         };
         assert!(terms("zone=b||env=green,blue&&zone=a").matches(&client));

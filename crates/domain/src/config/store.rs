@@ -8,23 +8,23 @@ use std::ops::Range;
 use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
-use storage::SecretHash;
+use storage::RandomSeedHashBuilder;
 
 use super::index::{Index, IndexedConfigName, NameMatcher};
 use super::{Client, ConfigId, Entry, Gray, GrayVersions, Pattern, Query};
 use crate::access::{Resource, VisibilityFilter};
 use crate::model::{ConfigKey, NamespaceId, Page, PageRequest};
 
-/// Number of shards of the map, a power of two. With one writer (the applier) and many readers, this many shards hardly
-/// ever cause contention, and a growing shard blocks only a small part of the keys.
+/// Number of shards of the map, a power of two. With one writer (the Raft apply thread) and many readers,
+/// this many shards hardly ever cause contention, and a growing shard blocks only a small part of the keys.
 const SHARDS: usize = 64;
 
 /// Maximum number of groups that are probed individually to find a Data ID. In a namespace with more groups, all names
 /// are scanned.
 const GROUPS_PROBED_MAX: usize = 1_024;
 
-/// Memory overhead of a config or gray version, excluding its content and including its part of the table indexes
-/// (docs/reference/benchmarks.md).
+/// Memory overhead of a config or gray version, excluding its content and including its share of the table
+/// indexes (measured with `loadtest footprint`).
 const CONFIG_OVERHEAD_BYTES: usize = 700;
 
 /// All applied configs and gray versions.
@@ -34,15 +34,15 @@ const CONFIG_OVERHEAD_BYTES: usize = 700;
 /// tables are never older than the store.
 #[derive(Debug)]
 pub struct Store {
-    hasher: SecretHash,
-    shards: Vec<RwLock<HashSet<KeyedEntry, SecretHash>>>,
+    hasher: RandomSeedHashBuilder,
+    shards: Vec<RwLock<HashSet<KeyedEntry, RandomSeedHashBuilder>>>,
     /// The index of each namespace, which defines the order of lists. Changes only when a config is created or removed.
     index: RwLock<HashMap<NamespaceId, Index>>,
-    /// Gray versions of the configs that have any. The stable version may be missing.
+    /// Gray versions by config. A config can have gray versions without a stable version.
     grays: RwLock<HashMap<ConfigKey, GrayVersions>>,
-    /// Number of keys in `grays`. While it is 0, which is usual, reads skip the lookup there.
+    /// Number of keys in `grays`. While it is 0, which is usual, reads skip the gray version lookup.
     grays_len: AtomicUsize,
-    /// See [`Store::bytes`].
+    /// Approximate memory usage of all configs and gray versions, in bytes.
     bytes: AtomicUsize,
 }
 
@@ -83,7 +83,7 @@ pub enum SelectedVersion {
 impl Default for Store {
     fn default() -> Store {
         Store {
-            hasher: SecretHash::default(),
+            hasher: RandomSeedHashBuilder::default(),
             shards: (0..SHARDS).map(|_| RwLock::default()).collect(),
             index: RwLock::default(),
             grays: RwLock::default(),
@@ -113,8 +113,8 @@ impl Store {
     }
 
     /// The version for this client: the first gray version whose rule matches, otherwise the stable version.
-    pub fn select(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        if let Some(gray) = self.gray_versions(key).select(client) {
+    pub fn select_for_client(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
+        if let Some(gray) = self.gray_versions(key).select_for_client(client) {
             return Some(SelectedVersion::Gray(gray.clone()));
         }
         self.get(key).map(SelectedVersion::Formal)
@@ -129,7 +129,7 @@ impl Store {
     }
 
     /// Number of configs in a namespace.
-    pub fn count(&self, namespace: &NamespaceId) -> usize {
+    pub fn count_in_namespace(&self, namespace: &NamespaceId) -> usize {
         read_lock(&self.index).get(namespace).map_or(0, Index::len)
     }
 
@@ -144,7 +144,7 @@ impl Store {
     }
 
     /// Approximate memory usage of all configs and gray versions, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         self.bytes.load(Ordering::Relaxed)
     }
 
@@ -154,7 +154,7 @@ impl Store {
     }
 
     /// Number of configs with gray versions.
-    pub fn gray_count(&self) -> usize {
+    pub fn gray_config_count(&self) -> usize {
         self.grays_len.load(Ordering::Acquire)
     }
 
@@ -177,7 +177,7 @@ impl Store {
             return Page::new(request, total, items);
         }
         if query.has_only_name_conditions() {
-            let (total, items) = self.page_of_names(query, visible, wanted);
+            let (total, items) = self.search_page_by_name(query, visible, wanted);
             return Page::new(request, total, items);
         }
         let (mut total, mut items) = (0, Vec::new());
@@ -266,7 +266,7 @@ impl Store {
     }
 
     /// The requested range of the visible configs whose names match the query, and their total number.
-    fn page_of_names(
+    fn search_page_by_name(
         &self,
         query: &Query,
         visible: &VisibilityFilter,
@@ -327,8 +327,8 @@ impl Store {
             .map(|name| name.id)
     }
 
-    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next chunk. The
-    /// lock is released between chunks, so that the applier can continue.
+    /// Calls `seen` with the names of one chunk, starting at an ID, and returns the first ID of the next
+    /// chunk. The lock is released between chunks, so that the Raft apply thread can continue.
     fn visit_chunk(
         &self,
         namespace: &NamespaceId,
@@ -336,7 +336,7 @@ impl Store {
         seen: impl FnOnce(&[IndexedConfigName]),
     ) -> Option<ConfigId> {
         let index = read_lock(&self.index);
-        let piece = index.get(namespace)?.chunk_suffix(from);
+        let piece = index.get(namespace)?.chunk_entries_from_id(from);
         seen(piece);
         Some(ConfigId(piece.last()?.id.0.checked_add(1)?))
     }
@@ -398,7 +398,7 @@ impl Store {
         self.bytes.fetch_sub(removed, Ordering::Relaxed);
     }
 
-    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, SecretHash>> {
+    fn shard(&self, key: &ConfigKey) -> &RwLock<HashSet<KeyedEntry, RandomSeedHashBuilder>> {
         let hash = self.hasher.hash_one(key) as usize;
         &self.shards[hash % SHARDS]
     }
@@ -417,18 +417,18 @@ fn write_lock<T>(lock: &RwLock<T>) -> RwLockWriteGuard<'_, T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::config::change::{ChangeIds, VersionsAfter, VersionsBefore};
+    use crate::config::change::{ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
     use crate::config::{Authorship, HistoryId, Publish, change};
 
     fn entry(namespace: &str, data_id: &str, content: &str, id: u64) -> Arc<Entry> {
         let key = ConfigKey::new(&NamespaceId::new(namespace), "g", data_id);
         let publish = Publish::new(key, content.to_owned(), Authorship::default());
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: None,
             grays: &GrayVersions::default(),
-            keeps_all: true,
+            stores_all_attributes: true,
         };
-        let numbers = ChangeIds {
+        let numbers = ConfigAndHistoryIds {
             config: ConfigId(id),
             history: HistoryId(id),
         };
@@ -436,7 +436,7 @@ mod tests {
             .expect("publishes")
             .after
         {
-            VersionsAfter::Formal(detail) => Arc::new(detail.entry),
+            VersionsAfterChange::Formal(detail) => Arc::new(detail.entry),
             other => panic!("{other:?}"),
         }
     }
@@ -456,7 +456,7 @@ mod tests {
             (None, 0),
         ] {
             store.publish(&key, entry);
-            assert_eq!(store.bytes(), bytes);
+            assert_eq!(store.memory_bytes(), bytes);
         }
     }
 
@@ -470,7 +470,7 @@ mod tests {
         let other = entry("", "d1", "other", 1);
         store.publish(&other.key.clone(), Some(other.clone()));
         let query = Query::all(NamespaceId::new("dev"));
-        let found = store.search(&query, &VisibilityFilter::everything(), page(2, 1_000));
+        let found = store.search(&query, &VisibilityFilter::allow_all(), page(2, 1_000));
         assert_eq!(
             (found.total, found.available, found.items.len()),
             (3_000, 3, 1_000)
@@ -482,7 +482,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&by_content, &VisibilityFilter::everything(), page(1, 10))
+                .search(&by_content, &VisibilityFilter::allow_all(), page(1, 10))
                 .total,
             111
         );
@@ -493,7 +493,7 @@ mod tests {
         };
         assert_eq!(
             store
-                .search(&exact, &VisibilityFilter::everything(), page(1, 10))
+                .search(&exact, &VisibilityFilter::allow_all(), page(1, 10))
                 .total,
             1
         );
@@ -501,7 +501,7 @@ mod tests {
             store
                 .search(
                     &Query::all(NamespaceId::default()),
-                    &VisibilityFilter::everything(),
+                    &VisibilityFilter::allow_all(),
                     page(1, 10)
                 )
                 .items,
@@ -509,7 +509,7 @@ mod tests {
         );
     }
 
-    /// Property: every page is the corresponding part of the list made by a plain search over all configs.
+    /// Property: every page equals the corresponding slice of the result of a full scan.
     #[test]
     fn pages_are_slices_of_full_result() {
         let store = Store::default();
@@ -542,7 +542,7 @@ mod tests {
         {
             let some = VisibilityFilter::from_pattern("dev:*e*:config/*1*");
             let contents = [Pattern::Any, Pattern::contains("t 1")].into_iter();
-            let everything = VisibilityFilter::everything();
+            let everything = VisibilityFilter::allow_all();
             for (content, visible) in
                 contents.flat_map(|content| [(content.clone(), &some), (content, &everything)])
             {
@@ -585,7 +585,7 @@ mod tests {
         let entry = entry("dev", "d", "x", 5);
         store.publish(&entry.key, Some(entry.clone()));
         assert_eq!(store.by_id(ConfigId(5)), Some(entry.clone()));
-        assert_eq!((store.len(), store.count(&NamespaceId::new("dev"))), (1, 1));
+        assert_eq!((store.len(), store.count_in_namespace(&NamespaceId::new("dev"))), (1, 1));
         store.publish(&entry.key, None);
         assert_eq!(store.get(&entry.key), None);
         assert_eq!(store.by_id(ConfigId(5)), None);

@@ -3,22 +3,23 @@
 use std::sync::Arc;
 
 use crate::model::ServiceKey;
-use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Stamp};
+use crate::naming::{BUCKET_COUNT, Batch, BucketPage, LogicalTimes, Origin, RecordKey, Revision, Timestamp};
 
-/// Summary of a node's replica of the records of one origin (one run of a node).
+/// Summary of a node's replica of the instance records of one origin (a node ID and boot number).
 #[derive(Clone, Debug, PartialEq)]
 pub struct OriginDigest {
-    /// The node run that owns the records.
+    /// Node ID and boot number of the node that owns the instance records.
     pub origin: Origin,
-    /// All changes up to this revision are known.
+    /// The sender has all changes of the origin node up to this revision.
     pub known: Revision,
-    /// The newest known change. It is above `known` if it arrived out of order.
+    /// Revision of the newest change that the sender has. Earlier changes may be missing if it arrived out of
+    /// order.
     pub newest: Revision,
-    /// Digest of the records.
-    pub sums: Box<[u64; BUCKET_COUNT]>,
+    /// Digest of the instance records.
+    pub checksums: Box<[u64; BUCKET_COUNT]>,
     /// Time since the sender last received a message from the origin while they are connected, in milliseconds. 0 from
     /// a node of an earlier version.
-    pub silent_ms: u64,
+    pub since_contact_ms: u64,
     /// `None` while the sender is connected to the origin. Otherwise the time for which no node has been connected to
     /// the origin, in milliseconds. The value is forwarded so that a node that receives the replicated records does not
     /// restart the grace period.
@@ -28,10 +29,10 @@ pub struct OriginDigest {
 /// State of a node with incomplete instance data: it is still loading from peers, or no peer had more data and it is
 /// waiting for clients to register again.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct IncompleteData {
+pub struct IncompleteRegistryStatus {
     /// Remaining time in which clients are expected to re-register the previously known instances, in milliseconds. 0
     /// if the node had none.
-    pub awaits_ms: u64,
+    pub remaining_wait_ms: u64,
 }
 
 /// A message on the stream from a node to a peer.
@@ -39,55 +40,59 @@ pub struct IncompleteData {
 pub enum Message {
     /// First message of a stream.
     Hello {
-        /// The sender.
+        /// Node ID and boot number of the sender.
         origin: Origin,
-        /// The sender's state of the peer's records: the peer's run and the last known revision.
-        knows: Option<(Origin, Revision)>,
-        /// Set if the sender has no complete data to offer.
-        lacks: Option<IncompleteData>,
+        /// The receiver's origin as last seen by the sender, and the revision up to which the sender has its
+        /// instance records.
+        known_revision: Option<(Origin, Revision)>,
+        /// Set if the sender's instance data is incomplete.
+        incomplete: Option<IncompleteRegistryStatus>,
     },
     /// Changes made by the sender. Peers that have acknowledged the same revision share one batch.
     Changes(Arc<Batch>),
     /// Acknowledges changes up to a revision. Also the response to a rejected batch.
-    Known {
-        /// The node run that owns the changes.
+    Ack {
+        /// Node ID and boot number of the node whose changes are acknowledged.
         origin: Origin,
-        /// All changes up to this revision are known.
+        /// The sender has all changes of the origin node up to this revision.
         known: Revision,
         /// If true, the receiver must resume from `known`: a batch was rejected, or fetched buckets have superseded the
         /// changes.
-        go_on: bool,
+        resume: bool,
     },
-    /// Digests of all records that the sender has, its own first. Also serves as a heartbeat.
+    /// Digests of all instance records that the sender has, its own first. Also serves as a heartbeat.
     Verify {
-        /// One item for each origin.
-        heard: Vec<OriginDigest>,
+        /// One digest for each node (by ID and boot number) whose instance records the sender has.
+        digests: Vec<OriginDigest>,
         /// The sender's logical time.
         times: LogicalTimes,
-        /// As in [`Message::Hello`].
-        lacks: Option<IncompleteData>,
-        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then fetch the
-        /// differing buckets of the sender's own records, and acknowledge the revision that it has reached.
-        begin_again: bool,
+        /// Set if the sender's instance data is incomplete.
+        incomplete: Option<IncompleteRegistryStatus>,
+        /// True if the sender has discarded removals that the receiver has not seen. The receiver must then
+        /// fetch the differing buckets of the sender's own instance records, and acknowledge the revision
+        /// that it has reached.
+        resync: bool,
     },
-    /// A heartbeat.
-    Alive {
+    /// Keeps an idle peer stream alive.
+    Heartbeat {
         /// The sender's logical time.
         times: LogicalTimes,
     },
     /// Requests an immediate [`Message::Verify`]. Sent by a node that lost a peer while it was loading.
-    AskVerify,
-    /// Requests the records of an origin in some buckets.
-    Ask {
-        /// The node run whose records are requested.
+    RequestDigests,
+    /// Requests the instance records of an origin node in some service buckets.
+    RequestBuckets {
+        /// Node ID and boot number of the node whose instance records are requested.
         origin: Origin,
-        /// Indexes of the buckets.
+        /// Indexes of the service buckets.
         buckets: Vec<usize>,
-        /// Requests the records after this key, which implies a single bucket. `None` starts at the first record.
+        /// Requests the instance records after this key, which implies a single bucket. `None` starts at the
+        /// first record.
         after: Option<RecordKey>,
     },
-    /// Response to [`Message::Ask`]: one page of a bucket. The next page must be requested separately.
+    /// Response to [`Message::RequestBuckets`]: one page of a service bucket. The next page must be requested
+    /// separately.
     Bucket(BucketPage),
-    /// New stamps (logical timestamps) of the services whose visible content has changed on the sender.
-    Stamps(Vec<(ServiceKey, Stamp)>),
+    /// New logical timestamps of the services whose visible content has changed on the sender.
+    Stamps(Vec<(ServiceKey, Timestamp)>),
 }

@@ -4,7 +4,7 @@ use std::borrow::Cow;
 
 use crate::model::without_credentials;
 
-/// Prefix of the history reason for a copied config. The address is appended.
+/// Prefix of the history message of a config synced from a remote registry. The registry's address follows.
 pub const COPIED_REASON_PREFIX: &str = "copied from ";
 /// Prefix of the history reason for remote content that lost a conflict. The address is appended.
 pub const CONFLICT_REASON_PREFIX: &str = "lost against the config here; from ";
@@ -18,7 +18,7 @@ pub struct AmbiguousAddress;
 ///
 /// # Errors
 /// The text after the last `@` might not be the intended host.
-pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
+pub fn normalize_registry_address(typed: &str) -> Result<String, AmbiguousAddress> {
     let one = |typed: &str| match url_path_and_query(typed).contains('@') {
         true => Err(AmbiguousAddress),
         false => Ok(without_credentials(typed.trim())),
@@ -31,7 +31,8 @@ pub fn address_to_store(typed: &str) -> Result<String, AmbiguousAddress> {
     Ok(all.map(one).collect::<Result<Vec<_>, _>>()?.join(","))
 }
 
-/// Strips the credentials of the remote registry from a change reason. Version 0.3 stored the address verbatim.
+/// Strips the credentials of the remote registry from a change reason. rnacos 0.3 stored the address
+/// verbatim.
 pub fn reason_without_credentials(reason: &str) -> Cow<'_, str> {
     let begin = [COPIED_REASON_PREFIX, CONFLICT_REASON_PREFIX]
         .iter()
@@ -61,16 +62,16 @@ mod tests {
     #[test]
     fn credentials_are_not_stored() {
         assert_eq!(
-            address_to_store("http://ann:secret@host:1/n"),
+            normalize_registry_address("http://ann:secret@host:1/n"),
             Ok("http://host:1/n".to_owned())
         );
-        assert_eq!(address_to_store("ann:a,b@host"), Ok("host".to_owned()));
+        assert_eq!(normalize_registry_address("ann:a,b@host"), Ok("host".to_owned()));
         assert_eq!(
-            address_to_store("a:1, http://b:2,"),
+            normalize_registry_address("a:1, http://b:2,"),
             Ok("a:1,http://b:2".to_owned())
         );
-        assert_eq!(address_to_store("host:1"), Ok("host:1".to_owned()));
-        assert_eq!(address_to_store("http://ann:sec/ret@host"), Err(AmbiguousAddress));
+        assert_eq!(normalize_registry_address("host:1"), Ok("host:1".to_owned()));
+        assert_eq!(normalize_registry_address("http://ann:sec/ret@host"), Err(AmbiguousAddress));
     }
 
     #[test]

@@ -1,5 +1,5 @@
-//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application change them
-//! on both sides.
+//! Keeps the weight, `enabled` flag and metadata of an instance in sync while operators and the application
+//! change them in both registries.
 //!
 //! Each field is merged independently: the side that changed it wins, and this cluster wins if both did. Two Nacos
 //! behaviors complicate this:
@@ -13,13 +13,14 @@ use std::sync::Arc;
 
 use crate::naming::{Instance, Metadata, MetadataPatch, OverridePatch};
 
-/// Time after which a registration that is still not listed is assumed to be overridden by an edit, in milliseconds.
+/// If the remote registry does not list a registration within this many milliseconds, an operator edit is
+/// assumed to override it.
 const FIRST_RETRY_MS: u64 = 2_000;
 /// Interval between subsequent retries of a write, in milliseconds.
 const WRITE_RETRY_MS: u64 = 10_000;
-/// How long after a write a list may still show earlier writes, in milliseconds.
+/// How long after a write the remote instance list may still show earlier writes, in milliseconds.
 const STALE_WRITE_WINDOW_MS: u64 = 3_000;
-/// Maximum number of tracked writes.
+/// Maximum number of recent writes to the remote registry that are tracked per instance.
 const TRACKED_WRITES_MAX: usize = 16;
 
 /// A part of an instance that can change independently.
@@ -66,19 +67,20 @@ fn merge_selected_fields(
 pub(super) enum WriteAttempt {
     /// The value has not been written before.
     First,
-    /// An earlier write has not appeared in the list.
-    Again,
+    /// A retry, because the earlier write has not appeared in the remote instance list.
+    Retry,
 }
 
-/// Merge state of an instance that exists on both sides.
+/// Merge state of an instance that exists in both registries.
 #[derive(Clone, Debug, Default)]
-pub(super) struct InstanceMerge {
-    /// The merge base: the last value of each field that was equal on both sides. `None` until the first comparison.
+pub(super) struct InstanceMergeState {
+    /// The merge base: the last value of each field that was equal in both registries. `None` until the first
+    /// comparison.
     pub(super) base: Option<Arc<Instance>>,
-    /// Remote writes that may still appear in lists, oldest first.
+    /// Remote writes that may still appear in the remote instance list, oldest first.
     sent: Vec<Arc<Instance>>,
-    /// Values that this cluster previously wrote for the address. The remote registry may list them until both sides
-    /// are in sync.
+    /// Values that this cluster previously wrote for the address. The remote registry may list them until
+    /// both registries are in sync.
     earlier: Vec<Arc<Instance>>,
     /// Time of the last write, in milliseconds.
     sent_ms: u64,
@@ -88,24 +90,25 @@ pub(super) struct InstanceMerge {
     pub(super) is_edited: bool,
 }
 
-impl InstanceMerge {
-    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs from the
-    /// registration counts as a remote edit. `earlier` contains the values that this cluster previously left at the
-    /// address.
+impl InstanceMergeState {
+    /// Creates the state for an instance that is new in the remote registry. Any listed value that differs
+    /// from the registration counts as a remote edit. `earlier` contains the values that this cluster
+    /// previously wrote for the address.
     pub(super) fn new(
         registered: &Arc<Instance>,
         earlier: Vec<Arc<Instance>>,
         is_edited: bool,
-    ) -> InstanceMerge {
-        InstanceMerge {
+    ) -> InstanceMergeState {
+        InstanceMergeState {
             base: Some(Arc::clone(registered)),
             earlier,
             is_edited,
-            ..InstanceMerge::default()
+            ..InstanceMergeState::default()
         }
     }
 
-    /// Whether both sides have set one field to different values, so that [`InstanceMerge::merge`] discards one of them.
+    /// Whether both registries have set one field to different values, so that [`InstanceMergeState::merge`]
+    /// discards one of them.
     pub(super) fn is_conflict(&self, here: &Instance, there: &Instance) -> bool {
         let Some(base) = &self.base else { return false };
         let names = here.metadata.iter().chain(there.metadata.iter());
@@ -119,7 +122,7 @@ impl InstanceMerge {
         })
     }
 
-    /// Merges the current local and remote values, and returns the instance that both sides must have.
+    /// Merges the current local and remote values, and returns the instance that both registries must have.
     pub(super) fn merge(&mut self, here: &Arc<Instance>, there: &Arc<Instance>) -> Arc<Instance> {
         let base = self.base.take().unwrap_or_else(|| Arc::clone(there));
         let is_echo = |field: Field<'_>| {
@@ -128,8 +131,9 @@ impl InstanceMerge {
                 .chain(&self.earlier)
                 .any(|sent| field.has_equal_value(sent, there))
         };
-        // A third value that appears after the local value was written is assumed to be newer. If the assumption is
-        // wrong, the next list contains the local value, which then counts as a remote change.
+        // If an unknown remote value appears after the local value was written, it is assumed to be newer. If
+        // the assumption is wrong, the next list contains the local value, which then counts as a remote
+        // change.
         let is_written = |field: Field<'_>| {
             self.sent
                 .last()
@@ -183,7 +187,7 @@ impl InstanceMerge {
                 {
                     return None;
                 }
-                WriteAttempt::Again
+                WriteAttempt::Retry
             }
             _ => {
                 self.sent.retain(|sent| sent != wanted);
@@ -193,27 +197,27 @@ impl InstanceMerge {
                 WriteAttempt::First
             }
         };
-        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Again);
+        (self.sent_ms, self.is_repeated) = (now_ms, attempt == WriteAttempt::Retry);
         Some(attempt)
     }
 
-    /// Restarts the wait for confirmation, because the planned write was only sent now.
+    /// Restarts the timeout for a write to appear in the remote instance list. Called when the write is sent.
     pub(super) fn record_write_sent(&mut self, now_ms: u64) {
         self.sent_ms = now_ms;
     }
 
-    /// Returns the remote writes that are not confirmed yet.
+    /// Returns the writes that the remote instance list has not confirmed yet.
     pub(super) fn unconfirmed_writes(&self) -> &[Arc<Instance>] {
         &self.sent
     }
 
-    /// Whether the next list will probably confirm a write.
-    pub(super) fn awaits_confirmation(&self, now_ms: u64) -> bool {
+    /// Whether a recent write is expected to appear in the next remote instance list.
+    pub(super) fn has_recent_unconfirmed_write(&self, now_ms: u64) -> bool {
         !self.sent.is_empty() && now_ms < self.sent_ms + STALE_WRITE_WINDOW_MS + FIRST_RETRY_MS
     }
 }
 
-/// Returns the operator patches that turn `before` into `after`.
+/// Returns the instance override patches that turn `before` into `after`.
 pub(super) fn diff_as_patches(before: &Instance, after: &Instance) -> Vec<OverridePatch> {
     let given = after.metadata.iter();
     let given: Metadata = given
@@ -258,7 +262,7 @@ mod tests {
 
     /// Runs one comparison. Returns the merged instance and whether it is written.
     fn run_comparison(
-        link: &mut InstanceMerge,
+        link: &mut InstanceMergeState,
         now_ms: u64,
         here: &Arc<Instance>,
         there: &Arc<Instance>,
@@ -268,8 +272,8 @@ mod tests {
         (merged, attempt)
     }
 
-    fn synced_state() -> InstanceMerge {
-        InstanceMerge::new(&test_instance(1.0, true), Vec::new(), false)
+    fn synced_state() -> InstanceMergeState {
+        InstanceMergeState::new(&test_instance(1.0, true), Vec::new(), false)
     }
 
     #[test]
@@ -287,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn hidden_registration_is_retried() {
+    fn registration_missing_from_remote_list_is_retried() {
         let (mut link, off, on) = (
             synced_state(),
             test_instance(1.0, false),
@@ -296,7 +300,7 @@ mod tests {
         let attempts =
             [1, 1_000, 2_001, 9_000, 12_001].map(|now_ms| run_comparison(&mut link, now_ms, &off, &on));
         assert!(attempts.iter().all(|(merged, _)| *merged == off));
-        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Again));
+        let (first, again) = (Some(WriteAttempt::First), Some(WriteAttempt::Retry));
         assert_eq!(
             attempts.map(|(_, attempt)| attempt),
             [first, None, again, None, again]
@@ -338,7 +342,7 @@ mod tests {
     }
 
     #[test]
-    fn change_can_be_reverted_once_listed() {
+    fn change_can_be_reverted_after_remote_registry_lists_it() {
         let (mut link, off, on) = (
             synced_state(),
             test_instance(1.0, false),

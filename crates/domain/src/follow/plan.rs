@@ -1,10 +1,10 @@
-//! Input and output types of the comparison of one service.
+//! Input and output types for comparing one service between this cluster and a remote registry.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::instance_merge::diff_as_patches;
-use super::{BaseMd5s, Registered, RemovalEffect, Side, SyncRecord};
+use super::{LastSyncedMd5Pair, Registered, RemovalEffect, Side, SyncRecord};
 use crate::model::{Endpoint, Md5};
 use crate::naming::{Instance, LocalInstances, OverridePatch};
 
@@ -13,11 +13,11 @@ use crate::naming::{Instance, LocalInstances, OverridePatch};
 pub enum InstanceOrigin {
     /// An application registered the instance: its metadata has no sync marker.
     ByApplication,
-    /// The instance has the sync marker (a metadata entry) of this cluster. An edit in the Nacos console also passes
-    /// the marker on to the next instance at that address.
-    ByUs,
-    /// The sync worker of another cluster registered the instance.
-    ByAnother,
+    /// The instance has the sync marker (a metadata entry) of this cluster. After an edit in the Nacos
+    /// console, the next instance at that address inherits the marker.
+    ByThisCluster,
+    /// The registry sync worker of another cluster registered the instance.
+    ByOtherCluster,
 }
 
 /// An ephemeral instance as listed by the remote registry.
@@ -25,23 +25,23 @@ pub enum InstanceOrigin {
 pub struct RemoteInstance {
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the metadata entry that marks a synced instance.
+    /// Settings of the instance, without the metadata entry that marks a mirrored instance.
     pub registered: Registered,
     /// Who registered the instance.
-    pub made: InstanceOrigin,
+    pub origin: InstanceOrigin,
 }
 
 /// A service as listed by the remote registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct RemoteService {
-    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC while the sync
-    /// worker keeps a synced instance at that address alive over HTTP.
+    /// The ephemeral instances. Nacos 2 lists an address twice if the application is connected over gRPC
+    /// while the registry sync worker keeps a mirrored instance at that address alive over HTTP.
     pub ephemeral: Vec<RemoteInstance>,
     /// The persistent instances.
     pub persistent: BTreeMap<Endpoint, Registered>,
     /// ID of the uninterrupted session in which the service was read, if any. The remote registry does not restart
     /// within a session.
-    pub contact: Option<u64>,
+    pub session_id: Option<u64>,
 }
 
 impl RemoteService {
@@ -56,23 +56,23 @@ impl RemoteService {
 pub struct SyncRules {
     /// Whether writes to the remote registry are disabled.
     pub is_read_only: bool,
-    /// The side that wins if a persistent instance initially exists on both.
-    pub decides: Side,
+    /// The registry that wins if a persistent instance initially exists in both registries.
+    pub conflict_winner: Side,
     /// Whether the remote registry stores operator edits separately from registrations, as Nacos 2 and 3 do.
     pub keeps_edits: bool,
     /// Whether persistent instances take their health from the remote registry instead of local health checks.
     pub copies_health: bool,
 }
 
-/// A snapshot of both sides of a service.
+/// A snapshot of a service in the local cluster and in the remote registry.
 #[derive(Clone, Copy, Debug)]
 pub struct ServiceSyncSnapshot<'a> {
     /// Monotonic time, in milliseconds.
     pub now_ms: u64,
     /// The service in the remote registry.
-    pub there: &'a RemoteService,
+    pub remote: &'a RemoteService,
     /// The service in this cluster.
-    pub here: &'a LocalInstances,
+    pub local: &'a LocalInstances,
     /// Sync rules that apply to all services.
     pub rules: SyncRules,
 }
@@ -80,7 +80,7 @@ pub struct ServiceSyncSnapshot<'a> {
 /// The kind of remote instance that a write targets.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum WriteTarget {
-    /// The remote copy of a locally registered instance.
+    /// The remote mirror of a locally registered instance.
     Copy,
     /// An instance that its application registered remotely.
     Application,
@@ -104,13 +104,13 @@ pub enum WriteOperation {
 /// A write request to the remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct RemoteWrite {
-    /// The operation.
-    pub verb: WriteOperation,
+    /// The operation to perform on the remote instance.
+    pub operation: WriteOperation,
     /// The kind of instance to write.
     pub target: WriteTarget,
     /// IP address, port and cluster of the instance.
     pub endpoint: Endpoint,
-    /// Settings of the instance, without the metadata entry that marks a synced instance.
+    /// Settings of the instance, without the metadata entry that marks a mirrored instance.
     pub registered: Registered,
 }
 
@@ -118,37 +118,37 @@ pub struct RemoteWrite {
 /// actions again.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct SyncPlan {
-    /// Sync records to store in or delete from the replicated state.
-    pub notes: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
+    /// Sync state records to store in or delete from the replicated state.
+    pub records: Vec<(WriteTarget, Endpoint, Option<SyncRecord>)>,
     /// Persistent instances to register locally.
     pub stored: Vec<(Endpoint, Registered)>,
-    /// Operator patches to apply locally.
+    /// Instance overrides to apply in this cluster.
     pub patches: Vec<(Endpoint, OverridePatch)>,
-    /// Local copies of remote instances to register, or to remove immediately.
+    /// Local mirrors of remote instances to register, or to remove immediately.
     pub copies: Vec<(Endpoint, Option<Registered>)>,
-    /// Local copies of remote instances to remove, subject to the removal limits.
-    pub gone: Vec<(Endpoint, RemovalEffect)>,
-    /// Persistent instances to remove from the given side, subject to the removal limits.
+    /// Local mirrors of remote instances to remove, subject to the mass-removal safeguards.
+    pub stale_copies: Vec<(Endpoint, RemovalEffect)>,
+    /// Persistent instances to remove from the given registry, subject to the mass-removal safeguards.
     pub removed: Vec<(Side, Endpoint, RemovalEffect)>,
     /// Write requests to the remote registry.
     pub writes: Vec<RemoteWrite>,
-    /// Remote copies of local instances to stop tracking after the writes.
-    pub ended: Vec<Endpoint>,
-    /// Persistent instances that both sides have changed.
+    /// Mirrored instances in the remote registry that are no longer tracked once the writes are done.
+    pub finished_copies: Vec<Endpoint>,
+    /// Persistent instances that both registries have changed.
     pub conflicts: Vec<Endpoint>,
     /// The reason why the service cannot be synced, if any.
-    pub refusal: Option<&'static str>,
+    pub skip_reason: Option<&'static str>,
     /// Number of instances that applications registered remotely.
     pub applications: usize,
 }
 
 impl SyncPlan {
-    /// Whether there is nothing to do.
-    pub fn is_idle(&self) -> bool {
-        let (refusal, applications) = (self.refusal, self.applications);
+    /// Whether the plan contains no sync actions.
+    pub fn has_no_actions(&self) -> bool {
+        let (skip_reason, applications) = (self.skip_reason, self.applications);
         *self
             == SyncPlan {
-                refusal,
+                skip_reason,
                 applications,
                 ..SyncPlan::default()
             }
@@ -156,13 +156,13 @@ impl SyncPlan {
 
     pub(super) fn add_remote_write(
         &mut self,
-        verb: WriteOperation,
+        operation: WriteOperation,
         target: WriteTarget,
         endpoint: &Endpoint,
         what: &Registered,
     ) {
         self.writes.push(RemoteWrite {
-            verb,
+            operation,
             target,
             endpoint: endpoint.clone(),
             registered: what.clone(),
@@ -171,7 +171,7 @@ impl SyncPlan {
 
     /// Edits an instance that was just registered. If the registry stores edits separately, the edit omits the
     /// metadata, which would override that of later registrations.
-    pub(super) fn add_remote_edit(
+    pub(super) fn add_remote_override(
         &mut self,
         rules: SyncRules,
         target: WriteTarget,
@@ -186,7 +186,7 @@ impl SyncPlan {
     }
 
     /// Plans patches that change a local instance from `shown`, as consumers would see it, to `wanted`.
-    pub(super) fn add_local_patches(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
+    pub(super) fn add_local_overrides(&mut self, endpoint: &Endpoint, shown: &Instance, wanted: &Instance) {
         if shown != wanted {
             let patches = diff_as_patches(shown, wanted).into_iter();
             self.patches
@@ -195,8 +195,8 @@ impl SyncPlan {
     }
 }
 
-/// Hashes the weight, `enabled` flag and metadata. The hash is stored in sync records, so it must be stable across
-/// versions.
+/// Hashes the weight, `enabled` flag and metadata. The hash is stored in sync state records, so it must be
+/// stable across versions.
 pub fn instance_md5<'a>(
     weight: f64,
     enabled: bool,
@@ -211,22 +211,22 @@ pub(super) fn md5(instance: &Instance) -> Md5 {
     instance_md5(instance.weight, instance.enabled, instance.metadata.iter())
 }
 
-/// Returns the sync record for an instance that is identical on both sides.
-pub(super) fn in_sync_record(instance: &Instance) -> SyncRecord {
-    SyncRecord::for_current_task(BaseMd5s::with_same_md5(md5(instance)), None)
+/// Returns the sync state record for an instance that is identical in both registries.
+pub(super) fn last_synced_record(instance: &Instance) -> SyncRecord {
+    SyncRecord::for_current_task(LastSyncedMd5Pair::with_same_md5(md5(instance)), None)
 }
 
-/// Reconstructs the merge base from the sync record alone, after another node ran the sync. The side that changed since
-/// then wins. If both changed, the local side wins, except that an instance that is offline on either side stays
-/// offline.
+/// Reconstructs an instance's merge base from its last-synced MD5s after a leader change. The registry that
+/// changed since then wins. If both changed, the local side wins, except that an instance that is offline in
+/// either registry stays offline.
 pub(super) fn merge_base_from_record(
     note: SyncRecord,
     here: &Arc<Instance>,
     there: &Arc<Instance>,
 ) -> Arc<Instance> {
     match note {
-        SyncRecord::Agreed { agreed, .. } if agreed.theirs == md5(there) => Arc::clone(there),
-        SyncRecord::Agreed { agreed, .. } if agreed.ours == md5(here) => Arc::clone(here),
+        SyncRecord::InSync { md5s, .. } if md5s.remote == md5(there) => Arc::clone(there),
+        SyncRecord::InSync { md5s, .. } if md5s.local == md5(here) => Arc::clone(here),
         _ => Arc::new(Instance {
             enabled: true,
             ..(**there).clone()

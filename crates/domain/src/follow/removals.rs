@@ -1,4 +1,4 @@
-//! Decides when a removal on one side is propagated to the other.
+//! Decides when a removal in one registry is propagated to the other during a live migration.
 //!
 //! A restarting server can return an incomplete list without any error. The more entries disappear together, the less
 //! likely it is that they were removed on purpose:
@@ -21,7 +21,8 @@ use std::collections::{BTreeMap, VecDeque};
 const REMOVAL_DELAY_MS: u64 = 30_000;
 /// Window in which removals are counted together, in milliseconds.
 const REMOVAL_WINDOW_MS: u64 = 60_000;
-/// Maximum number of observed removals per comparison that never require confirmation by an operator.
+/// Up to this many removals per comparison need no operator confirmation, if the remote registry made them
+/// while it was running.
 const OBSERVED_REMOVALS_MAX: usize = 10;
 
 /// The effect of a removal on clients.
@@ -31,14 +32,14 @@ pub enum RemovalEffect {
     LeavesOthers,
     /// A service is left without instances.
     EmptiesService,
-    /// The number of new local instances is at least the number of the service's instances that are missing remotely.
-    /// The applications have probably migrated and have different addresses now.
+    /// The service has at least as many local instances as have disappeared remotely. The applications have
+    /// probably migrated and have different addresses now.
     Replaced,
     /// The remote registry dropped the instance while running, so its clients do not get the instance either.
-    Witnessed,
+    Observed,
 }
 
-/// Tracks pending and recent removals for one kind of entry on one side.
+/// Guards one registry against mass removal of configs or instances by tracking pending and recent removals.
 #[derive(Debug)]
 pub struct RemovalGuard<K> {
     /// Pending removals, with the time of the first list that omitted the entry, in milliseconds.
@@ -47,24 +48,24 @@ pub struct RemovalGuard<K> {
     recent: VecDeque<RemovalBatch>,
 }
 
-/// Removals of one comparison.
+/// The removals that resulted from one comparison of the two registries.
 #[derive(Clone, Copy, Debug)]
 struct RemovalBatch {
     at_ms: u64,
     count: usize,
-    /// Number of removed entries that were not replaced.
+    /// Number of removals, excluding instances whose applications appear to have migrated.
     lost: usize,
 }
 
-/// The removal decisions of one comparison.
+/// Which missing configs or instances are removed now, and how many removals must wait.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RemovalDecision<K> {
     /// Entries to remove now.
     pub remove: Vec<K>,
-    /// Number of removals that wait for another list.
+    /// Number of removals that are deferred until a later listing confirms them.
     pub waiting: usize,
     /// Number of removals that require confirmation by an operator.
-    pub asked: usize,
+    pub needs_confirmation: usize,
 }
 
 impl<K> Default for RemovalGuard<K> {
@@ -77,7 +78,7 @@ impl<K> Default for RemovalGuard<K> {
 }
 
 impl<K: Ord + Clone> RemovalGuard<K> {
-    /// Returns the entries whose removal waits for another list or for confirmation.
+    /// Returns the entries whose removal is deferred or requires operator confirmation.
     pub fn pending_removals(&self) -> impl Iterator<Item = &K> {
         self.waiting.keys()
     }
@@ -99,7 +100,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         {
             self.recent.pop_front();
         }
-        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Witnessed;
+        let is_witnessed = |(_, effect): &(K, RemovalEffect)| *effect == RemovalEffect::Observed;
         let witnessed = missing.iter().filter(|one| is_witnessed(one)).count();
         let is_plausible = witnessed <= OBSERVED_REMOVALS_MAX.max(kept);
         let certain = missing.extract_if(.., |one| is_plausible && is_witnessed(one));
@@ -112,7 +113,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         let is_most = lost > 1 && lost * 2 > kept + lost;
         let is_much = together > 1 && together * 10 > kept + together;
         let before = std::mem::take(&mut self.waiting);
-        let (mut remove, mut lost, mut asked) = (Vec::new(), 0, 0);
+        let (mut remove, mut lost, mut needs_confirmation) = (Vec::new(), 0, 0);
         for (thing, effect) in missing {
             let since_ms = before.get(&thing).copied().unwrap_or(now_ms);
             let is_listed_again = confirmed.is_some() && now_ms - since_ms >= REMOVAL_DELAY_MS;
@@ -122,7 +123,7 @@ impl<K: Ord + Clone> RemovalGuard<K> {
                 lost += usize::from(is_lost(effect));
                 remove.push(thing);
             } else {
-                asked += usize::from(needs_operator);
+                needs_confirmation += usize::from(needs_operator);
                 self.waiting.insert(thing, since_ms);
             }
         }
@@ -136,8 +137,8 @@ impl<K: Ord + Clone> RemovalGuard<K> {
         remove.extend(certain);
         RemovalDecision {
             remove,
-            waiting: self.waiting.len() - asked,
-            asked,
+            waiting: self.waiting.len() - needs_confirmation,
+            needs_confirmation,
         }
     }
 }
@@ -146,14 +147,14 @@ impl<K: Ord + Clone> RemovalGuard<K> {
 mod tests {
     use super::*;
 
-    use super::RemovalEffect::{EmptiesService, LeavesOthers, Replaced, Witnessed};
+    use super::RemovalEffect::{EmptiesService, LeavesOthers, Observed, Replaced};
 
     fn missing_entries(range: std::ops::Range<u32>, effect: RemovalEffect) -> Vec<(u32, RemovalEffect)> {
         range.map(|thing| (thing, effect)).collect()
     }
 
     fn decision_counts(judged: &RemovalDecision<u32>) -> (usize, usize, usize) {
-        (judged.remove.len(), judged.waiting, judged.asked)
+        (judged.remove.len(), judged.waiting, judged.needs_confirmation)
     }
 
     #[test]
@@ -298,7 +299,8 @@ mod tests {
             decision_counts(&removals.decide_removals(30_000, last(), 0, Some(0))),
             (5, 0, 0)
         );
-        // Entries without replacements still require confirmation, and do not delay the others.
+        // Removals of instances that have not migrated still require confirmation, and do not delay other
+        // removals.
         let mut removals = RemovalGuard::default();
         let both = || [last(), missing_entries(5..8, LeavesOthers)].concat();
         assert_eq!(
@@ -318,10 +320,10 @@ mod tests {
     }
 
     #[test]
-    fn observed_removals_wait_only_in_bulk() {
+    fn removals_by_running_remote_registry_are_delayed_only_in_bulk() {
         let mut removals = RemovalGuard::default();
         for (gone, kept, expected) in [(10, 0, (10, 0, 0)), (30, 30, (30, 0, 0)), (11, 10, (0, 0, 11))] {
-            let judged = removals.decide_removals(0, missing_entries(0..gone, Witnessed), kept, None);
+            let judged = removals.decide_removals(0, missing_entries(0..gone, Observed), kept, None);
             assert_eq!(decision_counts(&judged), expected);
         }
     }
@@ -340,7 +342,7 @@ mod tests {
                 (0, 0, 51)
             );
         }
-        // The additional missing entry was not confirmed.
+        // The operator's confirmation does not cover the additional missing entry.
         let judged = removals.decide_removals(3_600_001, missing_entries(0..52, LeavesOthers), 48, Some(51));
         assert_eq!(decision_counts(&judged), (0, 0, 52));
         let judged = removals.decide_removals(3_600_002, missing_entries(0..51, LeavesOthers), 49, Some(51));

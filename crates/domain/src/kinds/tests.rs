@@ -1,4 +1,4 @@
-//! Checks that the properties in the catalog of kinds are consistent.
+//! Checks that the properties in the catalog of object kinds are consistent.
 
 use storage::Table;
 
@@ -52,7 +52,7 @@ fn every_table_has_kind_and_kinds_do_not_overlap() {
 }
 
 #[test]
-fn every_action_has_kind_with_webhook_topic() {
+fn every_audit_action_maps_to_webhook_topic() {
     for &action in Action::ALL {
         assert_eq!(Action::from_name(action.name()), Some(action));
         let kind = AuditSubject::from_audit_row(action, "").kind;
@@ -60,7 +60,7 @@ fn every_action_has_kind_with_webhook_topic() {
     }
     for kind in StoredKind::ALL {
         assert_eq!(
-            kind.topic().is_none(),
+            kind.webhook_topic().is_none(),
             kind.audit_actions().is_empty(),
             "{kind:?}"
         );
@@ -71,12 +71,12 @@ fn every_action_has_kind_with_webhook_topic() {
 fn namespaced_kinds_are_copied_or_reported() {
     for kind in StoredKind::ALL {
         for copier in CopyOperation::ALL {
-            let is_right = match kind.copy_policy(copier) {
+            let is_correct = match kind.copy_policy(copier) {
                 CopyPolicy::Copied => true,
-                CopyPolicy::Named(reason) => kind.is_namespaced() && !reason.is_empty(),
-                CopyPolicy::OfCluster | CopyPolicy::Internal => !kind.is_namespaced(),
+                CopyPolicy::Skipped(reason) => kind.is_namespaced() && !reason.is_empty(),
+                CopyPolicy::ClusterScoped | CopyPolicy::Internal => !kind.is_namespaced(),
             };
-            assert!(is_right, "{kind:?} {copier:?}");
+            assert!(is_correct, "{kind:?} {copier:?}");
         }
     }
 }

@@ -16,19 +16,20 @@ pub fn nearest_name<'a>(
         .map(|(_, it)| it)
 }
 
-/// An ID that no namespace has.
+/// The error for a namespace ID that does not exist, with a suggested correction.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct UnknownNamespace {
     given: String,
     /// The ID of the namespace that was probably meant.
     suggestion: Option<String>,
-    /// Whether the given text is the display name of that namespace.
+    /// Whether the input is the display name of the suggested namespace.
     pub is_display_name: bool,
 }
 
 impl UnknownNamespace {
-    /// Looks an ID up among namespaces, each with its ID and its display name; `None` if it exists.
-    pub fn find(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
+    /// Returns an error with a suggestion if `given` is not an ID in `namespaces`, a list of IDs and display
+    /// names.
+    pub fn detect(given: &str, namespaces: &[(&str, &str)]) -> Option<UnknownNamespace> {
         let given = given.trim();
         if matches!(given, "" | "public") || namespaces.iter().any(|(id, _)| *id == given) {
             return None;
@@ -74,7 +75,7 @@ mod tests {
     fn unknown_id_suggests_intended_namespace() {
         let all = [("prod", "Production"), ("test", "prod-old"), ("3f2c", "生产")];
         let message = |given| {
-            UnknownNamespace::find(given, &all)
+            UnknownNamespace::detect(given, &all)
                 .map(|it| it.to_string())
                 .unwrap_or_default()
         };

@@ -84,13 +84,14 @@ pub fn allow_any_characters() {
     CHARACTERS_ARE_CHECKED.store(false, Relaxed);
 }
 
-/// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name used there.
+/// Reason why a value is invalid, with the message of the Java server. `name` is the parameter name that
+/// Nacos uses.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum ValidationError {
     /// A name exceeds the maximum length.
     #[error("Param '{name}' is illegal, the param length should not exceed {max}.")]
     NameTooLong {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
         /// The limit in characters.
         max: usize,
@@ -98,21 +99,21 @@ pub enum ValidationError {
     /// A name contains a character that is not allowed.
     #[error("Param '{name}' is illegal, illegal characters should not appear in the param.")]
     IllegalCharacters {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
     },
     /// A name is blank or contains characters that are not allowed for this parameter.
     #[error("invalid {name} : {value}")]
     InvalidName {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
-        /// The given value.
+        /// The rejected value.
         value: String,
     },
     /// The content is empty or contains only whitespace.
     #[error("content is blank : {content}")]
     BlankContent {
-        /// The given value.
+        /// The rejected content.
         content: String,
     },
     /// The content exceeds the maximum length.
@@ -124,7 +125,7 @@ pub enum ValidationError {
     /// A value exceeds the maximum length.
     #[error("too long {name}, over {max}")]
     TextTooLong {
-        /// The parameter.
+        /// Name of the request parameter.
         name: &'static str,
         /// The limit in characters.
         max: usize,
@@ -132,7 +133,7 @@ pub enum ValidationError {
     /// A config has too many tags.
     #[error("too much config_tags, over {max}")]
     TooManyTags {
-        /// The limit.
+        /// Maximum number of tags.
         max: usize,
     },
 }
@@ -145,7 +146,7 @@ pub fn namespace_id(text: &str) -> Result<(), ValidationError> {
     let name = "namespaceId/tenant";
     check_name_length(name, text, NAMESPACE_ID_MAX)?;
     // Corresponds to a full match of `^[\w-]+` in Java, where `\w` only matches ASCII.
-    check_characters_unless_relaxed(name, text, |character| {
+    check_characters_if_enabled(name, text, |character| {
         character.is_ascii_alphanumeric() || matches!(character, '_' | '-')
     })
 }
@@ -166,7 +167,7 @@ pub fn namespace_name(text: &str) -> Result<(), ValidationError> {
 /// The reason why the Data ID is invalid.
 pub fn data_id(text: &str) -> Result<(), ValidationError> {
     check_name_length("dataId", text, DATA_ID_MAX)?;
-    check_characters_unless_relaxed("dataId", text, is_name_character)
+    check_characters_if_enabled("dataId", text, is_name_character)
 }
 
 /// Checks the characters and length of a group, which may be blank.
@@ -175,7 +176,7 @@ pub fn data_id(text: &str) -> Result<(), ValidationError> {
 /// The reason why the group is invalid.
 pub fn group(text: &str) -> Result<(), ValidationError> {
     check_name_length("group", text, GROUP_MAX)?;
-    check_characters_unless_relaxed("group", text, is_name_character)
+    check_characters_if_enabled("group", text, is_name_character)
 }
 
 /// Checks a service name without its group.
@@ -188,7 +189,7 @@ pub fn service_name(text: &str) -> Result<(), ValidationError> {
     if text.starts_with('@') || text.contains("@@") {
         return Err(ValidationError::IllegalCharacters { name });
     }
-    check_characters_unless_relaxed(name, text, is_visible_character)
+    check_characters_if_enabled(name, text, is_visible_character)
 }
 
 /// Checks cluster names: one, or several separated by commas.
@@ -389,7 +390,7 @@ fn exceeds_length(text: &str, max: usize) -> bool {
 }
 
 /// Like [`check_characters`]. After [`allow_any_characters`], all characters except control characters are allowed.
-fn check_characters_unless_relaxed(
+fn check_characters_if_enabled(
     name: &'static str,
     text: &str,
     allowed: impl Fn(char) -> bool,
@@ -417,7 +418,7 @@ fn check_characters(
 mod tests {
     use super::*;
 
-    /// The messages were recorded from Nacos 2.5.1.
+    /// The expected error messages were recorded from Nacos 2.5.1.
     #[test]
     fn messages_match_java_server() {
         let cases = [

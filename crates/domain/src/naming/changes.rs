@@ -2,20 +2,20 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::own_keys::RecordId;
+use super::local_record_keys::RecordId;
 use super::record::{RecordKey, Revision};
 
-/// Maximum number of retained removals. Beyond that, the oldest are discarded, and a peer that has not received them is
-/// sent entire buckets instead.
+/// Maximum number of instance removals retained in the changelog. Beyond that, the oldest are discarded, and
+/// a peer that has not received them is sent entire buckets instead.
 const RETAINED_REMOVALS_MAX: usize = 100_000;
 
 /// Maximum number of acknowledged removals to discard in one step.
 const PRUNE_BATCH_SIZE: usize = 2_000;
 
-/// Number of buckets in a digest. About 2 KB are enough to compare a million records.
+/// Number of service buckets in a digest. About 2 KB are enough to compare a million records.
 pub const BUCKET_COUNT: usize = 256;
 
-/// Index of this node's records by their newest change. Each record appears once.
+/// Index of this node's instance records by their newest change. Each record appears once.
 ///
 /// A peer needs the newest change of each record after the revision that it has acknowledged. That never exceeds the
 /// number of records and removals, so no per-peer queue is needed.
@@ -23,19 +23,19 @@ pub const BUCKET_COUNT: usize = 256;
 pub(super) struct RecordChangelog {
     newest: Revision,
     by_revision: BTreeMap<Revision, RecordChange>,
-    /// Revisions that are removals.
-    gone: BTreeSet<Revision>,
+    /// Revisions at which an instance record was removed.
+    removals: BTreeSet<Revision>,
     /// Removals up to this revision may have been discarded.
-    forgotten: Revision,
+    pruned_through: Revision,
 }
 
-/// The newest change of a record.
+/// The newest change of an instance record.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum RecordChange {
-    /// The record was written; the registry has its content.
+    /// The instance record was written; the registry has its content.
     Written(RecordId),
-    /// The record was removed. Boxed because nearly all changes are of the other kind.
-    Gone(Box<RecordKey>),
+    /// The instance record was removed. Boxed because nearly all changes are writes.
+    Removed(Box<RecordKey>),
 }
 
 impl RecordChangelog {
@@ -44,7 +44,7 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the change that wrote a record and drops the previous one, `before`.
+    /// Adds the change that wrote an instance record and drops the previous one, `before`.
     pub(super) fn record_write(&mut self, record: RecordId, before: Option<Revision>) -> Revision {
         if let Some(before) = before {
             self.by_revision.remove(&before);
@@ -55,15 +55,15 @@ impl RecordChangelog {
         self.newest
     }
 
-    /// Adds the removal of a record and drops its previous change, `before`.
+    /// Adds the removal of an instance record and drops its previous change, `before`.
     pub(super) fn record_removal(&mut self, key: RecordKey, before: Revision) {
         self.by_revision.remove(&before);
         self.newest.0 += 1;
         self.by_revision
-            .insert(self.newest, RecordChange::Gone(Box::new(key)));
-        self.gone.insert(self.newest);
-        if self.gone.len() > RETAINED_REMOVALS_MAX
-            && let Some(oldest) = self.gone.first().copied()
+            .insert(self.newest, RecordChange::Removed(Box::new(key)));
+        self.removals.insert(self.newest);
+        if self.removals.len() > RETAINED_REMOVALS_MAX
+            && let Some(oldest) = self.removals.first().copied()
         {
             self.discard_removal(oldest);
         }
@@ -72,7 +72,7 @@ impl RecordChangelog {
     /// Discards removals that every peer has acknowledged, up to [`PRUNE_BATCH_SIZE`] per call.
     pub(super) fn prune_acknowledged(&mut self, by_all: Revision) {
         let confirmed: Vec<_> = self
-            .gone
+            .removals
             .range(..=by_all)
             .take(PRUNE_BATCH_SIZE)
             .copied()
@@ -84,8 +84,8 @@ impl RecordChangelog {
 
     fn discard_removal(&mut self, revision: Revision) {
         self.by_revision.remove(&revision);
-        self.gone.remove(&revision);
-        self.forgotten = self.forgotten.max(revision);
+        self.removals.remove(&revision);
+        self.pruned_through = self.pruned_through.max(revision);
     }
 
     /// Returns the changes after `known`, in order; `None` if any later removal has been discarded.
@@ -94,7 +94,7 @@ impl RecordChangelog {
         known: Revision,
     ) -> Option<impl Iterator<Item = (Revision, &RecordChange)>> {
         let after = Revision(known.0.saturating_add(1));
-        (known >= self.forgotten).then(|| {
+        (known >= self.pruned_through).then(|| {
             let range = self.by_revision.range(after..);
             range.map(|(revision, change)| (*revision, change))
         })
@@ -115,8 +115,8 @@ impl RecordChangelog {
     }
 }
 
-/// Checksums of the records of an origin, one for each bucket of services. They are XOR sums: the order of records does
-/// not matter, and adding a record a second time removes it.
+/// Checksums of the instance records of an origin node, one for each bucket of services. They are combined
+/// with XOR: the order of records does not matter, and adding a record a second time removes it.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Digest(Box<[u64; BUCKET_COUNT]>);
 
@@ -127,19 +127,19 @@ impl Default for Digest {
 }
 
 impl Digest {
-    /// Adds a record, or removes it if it was added before.
-    pub fn toggle(&mut self, bucket: usize, digest: u64) {
+    /// Adds an instance record, or removes it if it was added before.
+    pub fn toggle_record(&mut self, bucket: usize, digest: u64) {
         if let Some(sum) = self.0.get_mut(bucket) {
             *sum ^= digest;
         }
     }
 
-    /// One sum for each bucket.
-    pub fn sums(&self) -> &[u64; BUCKET_COUNT] {
+    /// Returns the checksum of each service bucket.
+    pub fn bucket_checksums(&self) -> &[u64; BUCKET_COUNT] {
         &self.0
     }
 
-    /// Buckets whose sums differ from those of another digest.
+    /// Returns the service buckets whose checksums differ from those of another digest.
     pub fn mismatched_buckets(&self, sums: &[u64; BUCKET_COUNT]) -> Vec<usize> {
         let pairs = self.0.iter().zip(sums).enumerate();
         pairs
@@ -165,7 +165,7 @@ mod tests {
         RecordKey {
             service: ServiceKey::new(&NamespaceId::default(), "g", "s"),
             endpoint: Endpoint::new("10.0.0.1", port, ""),
-            owner: Owner::Beats,
+            owner: Owner::Heartbeats,
         }
     }
 
@@ -181,7 +181,7 @@ mod tests {
             all,
             [
                 (Revision(2), &RecordChange::Written(RecordId(2))),
-                (Revision(4), &RecordChange::Gone(Box::new(key(1))))
+                (Revision(4), &RecordChange::Removed(Box::new(key(1))))
             ]
         );
         assert_eq!(changes.changes_since_revision(Revision(2)).unwrap().count(), 1);
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn removals_are_bounded() {
+    fn changelog_retains_bounded_number_of_removals() {
         let mut changes = RecordChangelog::default();
         for _ in 0..RETAINED_REMOVALS_MAX + 5 {
             let revision = changes.record_write(RecordId(1), None);

@@ -17,11 +17,11 @@ use crate::model::ServiceKey;
 use crate::model::dns::{self, Namespaces};
 
 pub(super) use self::index::DnsIndex;
-use self::index::{ExclusionReason, NameForm, Resolution};
+use self::index::{ExclusionReason, DnsNameFormat, Resolution};
 pub use self::targets::{DnsService, Host, RingItem, SrvTarget, Targets, ring_indexes_for_client};
 use super::registry::Registry;
 
-/// The prefix of a service name in an SRV query (RFC 2782), and the prefix of the intermediate name.
+/// Prefix of a service name in an SRV query (RFC 2782).
 const SRV_SERVICE_PREFIX: &str = "_http._tcp.";
 const SRV_PROTOCOL_PREFIX: &str = "_tcp.";
 
@@ -34,11 +34,11 @@ const DEFAULT_GROUP_ALIAS: &str = "default-group";
 pub enum DnsEntry {
     /// The name of a service. It has addresses and SRV records.
     Service(Arc<DnsService>),
-    /// `_http._tcp.` and the name of a service. It has only SRV records.
-    Ports(Arc<DnsService>),
-    /// An empty non-terminal: a name that has no records but has names below it. If it were reported as missing, a
-    /// resolver that queries label by label would skip all of those (RFC 8020).
-    Above,
+    /// An SRV name: `_http._tcp.` followed by the service name. It has only SRV records.
+    Srv(Arc<DnsService>),
+    /// An empty non-terminal: a name that has no records but has names below it. If it were reported as
+    /// missing, a resolver that queries label by label would skip all its subdomains (RFC 8020).
+    EmptyNonTerminal,
     /// No such name.
     Missing,
 }
@@ -52,7 +52,7 @@ pub enum DnsNameError {
     Characters,
     /// The full name is too long.
     Length,
-    /// The group, or the last label of all its names, is the reserved word `addr`.
+    /// The group, or the last label of all DNS names of the service, is the reserved word `addr`.
     Reserved,
     /// Other service names differ from this one only in case, and the lower-case name takes precedence over this one.
     Case,
@@ -66,14 +66,14 @@ impl Registry {
     /// Enables DNS names for the current and future services of these namespaces. Later calls have no effect. Without
     /// this call, no names exist and the registry does not maintain the index.
     pub fn enable_dns_names(&mut self, namespaces: &Namespaces) {
-        if self.listed.dns.is_some() {
+        if self.index.dns.is_some() {
             return;
         }
         let mut index = DnsIndex::new(namespaces.clone());
         for key in self.services.names().iter().filter(|key| self.is_listed(key)) {
             index.set_service_exists(key, true);
         }
-        self.listed.dns = Some(Box::new(index));
+        self.index.dns = Some(Box::new(index));
     }
 
     /// Resolves a DNS name. Only the first query after a change iterates over the instances of a service.
@@ -81,7 +81,7 @@ impl Registry {
         if let Some(rest) = name.strip_prefix(SRV_SERVICE_PREFIX)
             && let DnsEntry::Service(service) = self.resolve_with_group_alias(rest)
         {
-            return DnsEntry::Ports(service);
+            return DnsEntry::Srv(service);
         }
         match (
             self.resolve_with_group_alias(name),
@@ -90,7 +90,7 @@ impl Registry {
             (DnsEntry::Missing, Some(rest))
                 if matches!(self.resolve_with_group_alias(rest), DnsEntry::Service(_)) =>
             {
-                DnsEntry::Above
+                DnsEntry::EmptyNonTerminal
             }
             (entry, _) => entry,
         }
@@ -108,22 +108,22 @@ impl Registry {
     }
 
     fn resolve_literal_name(&mut self, name: &str) -> DnsEntry {
-        let (services, index) = (&self.services, self.listed.dns.as_deref_mut());
+        let (services, index) = (&self.services, self.index.dns.as_deref_mut());
         let Some(index) = index.filter(|_| dns::strip_address_suffix(name).is_none()) else {
             return DnsEntry::Missing;
         };
         let (mut is_above, mut is_disputed) = (false, false);
-        for form in NameForm::ALL {
+        for form in DnsNameFormat::ALL {
             let (meaning, has_below) = index.resolve(name, form, services);
             is_above |= has_below;
             match meaning {
                 Resolution::Service(service) if !is_disputed => return DnsEntry::Service(service),
-                Resolution::Disputed => is_disputed = true,
-                Resolution::Service(_) | Resolution::Nobody => {}
+                Resolution::Ambiguous => is_disputed = true,
+                Resolution::Service(_) | Resolution::NotFound => {}
             }
         }
         if is_above {
-            DnsEntry::Above
+            DnsEntry::EmptyNonTerminal
         } else {
             DnsEntry::Missing
         }
@@ -134,7 +134,7 @@ impl Registry {
     /// # Errors
     /// The service has no such name; the error gives the reason.
     pub fn dns_name(&self, key: &ServiceKey, length_max: usize) -> Result<String, DnsNameError> {
-        let index = self.listed.dns.as_deref().ok_or(DnsNameError::Namespace)?;
+        let index = self.index.dns.as_deref().ok_or(DnsNameError::Namespace)?;
         index.check_indexable(key).map_err(|unfit| match unfit {
             ExclusionReason::Namespace => DnsNameError::Namespace,
             ExclusionReason::Characters => DnsNameError::Characters,
@@ -143,16 +143,16 @@ impl Registry {
         if !self.is_listed(key) {
             return Err(DnsNameError::Unknown);
         }
-        let names = NameForm::ALL
+        let names = DnsNameFormat::ALL
             .into_iter()
             .rev()
             .filter_map(|form| form.service_dns_name(key));
-        let mut why = DnsNameError::Length;
+        let mut reason = DnsNameError::Length;
         for name in names.filter(|name| name.len() <= length_max) {
             let is_reserved = dns::strip_address_suffix(&name).is_some();
             let ports_of = name.strip_prefix(SRV_SERVICE_PREFIX);
             let other = ports_of.and_then(|rest| index.owning_service(rest));
-            why = match other.or_else(|| index.owning_service(&name)) {
+            reason = match other.or_else(|| index.owning_service(&name)) {
                 _ if is_reserved => DnsNameError::Reserved,
                 Some(owner) if owner == key => return Ok(name),
                 Some(owner) if !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()) => {
@@ -161,14 +161,14 @@ impl Registry {
                 _ => DnsNameError::Case,
             };
         }
-        Err(why)
+        Err(reason)
     }
 
     /// Returns the name with group and namespace, if it resolves to this service and has at most `length_max` bytes.
     /// The default group is written as `default-group`, unless that name resolves to another service.
     pub fn dns_full_name(&self, key: &ServiceKey, length_max: usize) -> Option<String> {
-        let index = self.listed.dns.as_deref()?;
-        let full = NameForm::Full
+        let index = self.index.dns.as_deref()?;
+        let full = DnsNameFormat::Full
             .service_dns_name(key)
             .filter(|name| name.len() <= length_max)?;
         if index.owning_service(&full) != Some(key)
@@ -184,14 +184,15 @@ impl Registry {
         Some(aliased.filter(is_free).unwrap_or(full))
     }
 
-    /// Returns the service that shadows the shortest name of this one, if it differs in more than case.
+    /// Returns the service that shadows the shortest DNS name of this service, unless the two differ only in
+    /// case.
     pub fn dns_shadowing_service(&self, key: &ServiceKey) -> Option<&ServiceKey> {
         let index = self
-            .listed
+            .index
             .dns
             .as_deref()
             .filter(|index| index.check_indexable(key).is_ok())?;
-        let shortest = NameForm::ALL
+        let shortest = DnsNameFormat::ALL
             .into_iter()
             .rev()
             .find_map(|form| form.service_dns_name(key))?;
@@ -200,10 +201,10 @@ impl Registry {
             .filter(|owner| !owner.as_bytes().eq_ignore_ascii_case(key.as_bytes()))
     }
 
-    /// The other services whose names differ from that of this one only in case.
+    /// Returns the other services whose names equal this service's name, ignoring case.
     pub fn dns_case_conflicts<'a>(&'a self, key: &'a ServiceKey) -> impl Iterator<Item = &'a ServiceKey> {
         let same = self
-            .listed
+            .index
             .dns
             .iter()
             .flat_map(|index| index.services_with_same_name(key));
@@ -215,7 +216,7 @@ fn expand_group_alias(name: &str) -> Option<String> {
     replace_group_label(name, DEFAULT_GROUP_ALIAS, DEFAULT_GROUP)
 }
 
-/// Replaces the label in the group position: the second to last, or else the last.
+/// Replaces the group label of a DNS name, which is the second-to-last or the last label.
 fn replace_group_label(name: &str, group: &str, replacement: &str) -> Option<String> {
     if !name.contains(group) {
         return None;

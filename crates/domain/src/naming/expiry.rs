@@ -1,41 +1,44 @@
 //! Expiry of instances, tombstones and empty services.
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::BUCKET_COUNT;
-use super::record::{Body, Owner, Record, RecordKey};
+use super::record::{Owner, Record, RecordBody, RecordKey};
 use super::registry::{Registry, Timer};
 use super::service::Entry;
 
-/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its record by a long time.
+/// Maximum timer duration, in milliseconds. With a later deadline, a timer could outlive its instance record
+/// by a long time.
 pub(super) const TIMER_MAX_MS: u64 = 60_000;
 /// How long an implicitly created service may have no instances before it is removed, in milliseconds.
 const EMPTY_SERVICE_TTL_MS: u64 = 60_000;
 /// Interval for rechecking a tombstone that not every member has acknowledged, in milliseconds.
 const TOMBSTONE_RECHECK_MS: u64 = 5_000;
-/// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its record changes.
+/// Maximum number of deadlines that are handled in one call. Each takes about 3 µs if its instance record
+/// changes.
 const DEADLINES_PER_TICK: usize = 1_000;
 /// Maximum lifetime of a tombstone, even if a member has not acknowledged it, in milliseconds.
 pub(super) const TOMBSTONE_MAX_MS: u64 = 3_600_000;
 
 impl Record {
-    /// How long after its last activity a heartbeat-based record or a tombstone needs no check, in milliseconds.
-    pub(super) fn check_delay_ms(&self) -> u64 {
+    /// Returns the delay between the last activity of a heartbeat-based record or tombstone and its next
+    /// expiry check, in milliseconds.
+    pub(super) fn expiry_check_delay_ms(&self) -> u64 {
         match &self.body {
-            Body::Live {
+            RecordBody::Live {
                 instance,
                 healthy: true,
             } => instance.heartbeat_timeout_ms().min(instance.delete_timeout_ms()),
-            Body::Live { instance, .. } => instance.delete_timeout_ms(),
-            Body::Tombstone { keep_ms } => *keep_ms,
+            RecordBody::Live { instance, .. } => instance.delete_timeout_ms(),
+            RecordBody::Tombstone { keep_ms } => *keep_ms,
         }
     }
 }
 
-/// What happens to a record whose timer has fired.
+/// What happens to an instance record whose timer has fired.
 enum ExpiryAction {
-    Later(u64),
+    Reschedule(u64),
     Unhealthy,
-    Gone,
+    Remove,
 }
 
 impl Registry {
@@ -52,24 +55,24 @@ impl Registry {
     }
 
     /// Removes the expired empty services of one bucket.
-    pub fn sweep_bucket(&mut self, now_ms: u64, bucket: usize) {
+    pub fn sweep_empty_services_in_bucket(&mut self, now_ms: u64, bucket: usize) {
         if let Some(before) = now_ms.checked_sub(EMPTY_SERVICE_TTL_MS) {
             self.remove_empty_services(bucket, before);
         }
     }
 
     /// Removes all expired empty services and releases memory left over from a burst. This visits every service. A
-    /// caller that must not block that long should call [`Registry::sweep_bucket`] for each bucket and then
-    /// [`Registry::shrink`].
+    /// caller that must not block that long should call [`Registry::sweep_empty_services_in_bucket`] for each bucket and then
+    /// [`Registry::shrink_to_fit`].
     pub fn sweep_empty_services(&mut self, now_ms: u64) {
         for bucket in 0..BUCKET_COUNT {
-            self.sweep_bucket(now_ms, bucket);
+            self.sweep_empty_services_in_bucket(now_ms, bucket);
         }
-        self.shrink();
+        self.shrink_to_fit();
     }
 
-    /// Releases memory left over from a burst, if there is any.
-    pub fn shrink(&mut self) {
+    /// Releases unused capacity after a burst of registrations.
+    pub fn shrink_to_fit(&mut self) {
         if self.connections.len() < self.connections.capacity() / 4 {
             self.connections.shrink_to(self.connections.len() * 2);
         }
@@ -78,18 +81,19 @@ impl Registry {
     /// Resets the heartbeat deadlines of all instances after services were reassigned between nodes, so that clients
     /// have time to reach the responsible node. Instances hidden by a tombstone are excluded: no client sends
     /// heartbeats for them, and they must expire before the tombstone does.
-    pub fn renew_deadlines(&mut self, now_ms: u64) {
-        // Record only the time, since there may be a million instances. Each timer reads it when it fires.
+    pub fn renew_heartbeat_deadlines(&mut self, now_ms: u64) {
+        // Store the renewal time once instead of updating up to a million instances. Each timer reads it when
+        // it fires.
         self.renewed_ms = now_ms;
     }
 
-    /// Returns the start time for the deadlines of a record: its last activity, or the last
-    /// [`Registry::renew_deadlines`].
+    /// Returns the start time for the deadlines of an instance record: its last activity, or the last
+    /// [`Registry::renew_heartbeat_deadlines`].
     fn deadline_start_ms(&self, entry: &Entry, record: &Record) -> u64 {
         let renewed = record.is_live() && entry.winning_record().is_some_and(Record::is_live);
         match renewed {
-            true => record.heard_ms.max(self.renewed_ms),
-            false => record.heard_ms,
+            true => record.last_activity_ms.max(self.renewed_ms),
+            false => record.last_activity_ms,
         }
     }
 
@@ -101,10 +105,10 @@ impl Registry {
         else {
             return;
         };
-        let Some(entry) = self.entry(&service, &endpoint) else {
+        let Some(entry) = self.instance_entry(&service, &endpoint) else {
             return;
         };
-        let Some(record) = entry.record(self.me, &Owner::Beats) else {
+        let Some(record) = entry.record(self.local_origin, &Owner::Heartbeats) else {
             return;
         };
         if record.timer_ms != at_ms {
@@ -112,29 +116,33 @@ impl Registry {
         }
         let from_ms = self.deadline_start_ms(entry, record);
         let again_ms = match self.expiry_action(now_ms, from_ms, record) {
-            ExpiryAction::Later(at_ms) => at_ms,
-            ExpiryAction::Gone => return self.remove_own_record(now_ms, &service, &endpoint, &Owner::Beats),
+            ExpiryAction::Reschedule(at_ms) => at_ms,
+            ExpiryAction::Remove => {
+                return self.remove_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats);
+            }
             ExpiryAction::Unhealthy => {
                 let (mut stamp, body) = (record.stamp, record.body.clone());
                 if is_bug_enabled(Bug::TimerDrawsStamp) {
                     stamp = self.clocks.records.now(now_ms);
                 }
-                let Body::Live { instance, .. } = body else { return };
+                let RecordBody::Live { instance, .. } = body else {
+                    return;
+                };
                 let at_ms = from_ms + instance.delete_timeout_ms();
-                let body = Body::Live {
+                let body = RecordBody::Live {
                     instance,
                     healthy: false,
                 };
-                self.write_own_record(now_ms, &service, &endpoint, &Owner::Beats, stamp, body);
+                self.write_local_record(now_ms, &service, &endpoint, &Owner::Heartbeats, stamp, body);
                 at_ms
             }
         };
-        let me = self.me;
+        let me = self.local_origin;
         let entry = self
             .services
             .get_mut(&service)
             .and_then(|service| service.entries.get_mut(&endpoint));
-        if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Beats)) {
+        if let Some(record) = entry.and_then(|entry| entry.record_mut(me, &Owner::Heartbeats)) {
             let again_ms = again_ms.min(now_ms + TIMER_MAX_MS);
             record.timer_ms = again_ms;
             let timer = Timer {
@@ -145,26 +153,26 @@ impl Registry {
         }
     }
 
-    /// Returns the expiry action for a record whose deadlines start at `from_ms`.
+    /// Returns the expiry action for an instance record whose deadlines start at `from_ms`.
     fn expiry_action(&self, now_ms: u64, from_ms: u64, record: &Record) -> ExpiryAction {
-        let due_ms = from_ms + record.check_delay_ms();
+        let due_ms = from_ms + record.expiry_check_delay_ms();
         if due_ms > now_ms {
-            return ExpiryAction::Later(due_ms);
+            return ExpiryAction::Reschedule(due_ms);
         }
         match &record.body {
-            Body::Live {
+            RecordBody::Live {
                 instance,
                 healthy: true,
             } if now_ms < from_ms + instance.delete_timeout_ms() => ExpiryAction::Unhealthy,
-            Body::Live { .. } => ExpiryAction::Gone,
-            Body::Tombstone { .. }
+            RecordBody::Live { .. } => ExpiryAction::Remove,
+            RecordBody::Tombstone { .. }
                 if record.revision > self.confirmed_by_all
-                    && now_ms < record.heard_ms + TOMBSTONE_MAX_MS
+                    && now_ms < record.last_activity_ms + TOMBSTONE_MAX_MS
                     && !is_bug_enabled(Bug::TombstoneForgotten) =>
             {
-                ExpiryAction::Later(now_ms + TOMBSTONE_RECHECK_MS)
+                ExpiryAction::Reschedule(now_ms + TOMBSTONE_RECHECK_MS)
             }
-            Body::Tombstone { .. } => ExpiryAction::Gone,
+            RecordBody::Tombstone { .. } => ExpiryAction::Remove,
         }
     }
 }

@@ -4,7 +4,7 @@ use std::num::NonZeroU64;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::own_keys::RecordId;
+use super::local_record_keys::RecordId;
 use super::record::{Owner, Record};
 use super::registry::Registry;
 use super::service::{Entry, InstanceView};
@@ -26,8 +26,9 @@ impl Registry {
     /// Returns the health details of an instance; `None` if it does not exist.
     pub fn health_details(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<HealthDetails> {
         let seen = self.instance(service, endpoint)?;
-        let entry = self.entry(service, endpoint)?;
-        let is_beaten = |record: &&Record| record.origin == self.me && record.owner == Owner::Beats;
+        let entry = self.instance_entry(service, endpoint)?;
+        let is_beaten =
+            |record: &&Record| record.origin == self.local_origin && record.owner == Owner::Heartbeats;
         let beaten = entry
             .winning_record()
             .filter(|_| seen.ephemeral)
@@ -35,7 +36,7 @@ impl Registry {
         Some(HealthDetails {
             healthy: seen.healthy,
             since_ms: entry.health_since_ms.map(NonZeroU64::get),
-            beat_ms: beaten.map(|record| record.heard_ms),
+            beat_ms: beaten.map(|record| record.last_activity_ms),
         })
     }
 
@@ -78,12 +79,12 @@ mod tests {
     use super::*;
     use crate::model::NamespaceId;
     use crate::naming::{
-        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, StampClock,
+        HEARTBEAT_TIMEOUT_MS, HeartbeatResult, Instance, Origin, ReplicatedNamingValue, Revision, TimestampClock,
         StoredInstance,
     };
 
     fn registry(node: u64) -> Registry {
-        Registry::new(Origin { node, boot: 1 }, StampClock::new(1_000, 0))
+        Registry::new(Origin { node, boot: 1 }, TimestampClock::new(1_000, 0))
     }
 
     fn service() -> ServiceKey {
@@ -104,7 +105,7 @@ mod tests {
         let (mut here, mut there) = (registry(1), registry(2));
         let taken = here.register(
             10,
-            &Owner::Beats,
+            &Owner::Heartbeats,
             &service(),
             &endpoint(),
             Instance::default(),
@@ -118,7 +119,7 @@ mod tests {
         };
         assert_eq!(replicate(&here, 12).since_ms, None, "it may be older");
         let beat = here.heartbeat(5_010, &service(), &endpoint(), None);
-        assert!(matches!(beat, HeartbeatResult::Taken { .. }));
+        assert!(matches!(beat, HeartbeatResult::Accepted { .. }));
         let beaten = HealthDetails {
             healthy: true,
             since_ms: Some(10),
@@ -146,24 +147,24 @@ mod tests {
         let instance = |healthy| ReplicatedNamingValue::Instance {
             service: service(),
             endpoint: endpoint(),
-            set: Some(StoredInstance {
+            value: Some(StoredInstance {
                 instance: Arc::default(),
                 healthy,
             }),
         };
         let mut registry = registry(1);
-        registry.replace_replicated(5, [instance(true)]);
+        registry.replace_replicated_values(5, [instance(true)]);
         assert_eq!(instance_health_details(&registry).since_ms, None);
-        registry.apply_replicated(7, &instance(false));
-        registry.apply_replicated(8, &instance(false));
+        registry.apply_replicated_value(7, &instance(false));
+        registry.apply_replicated_value(8, &instance(false));
         assert_eq!(instance_health_details(&registry).since_ms, Some(7));
-        registry.replace_replicated(9, [instance(false)]);
+        registry.replace_replicated_values(9, [instance(false)]);
         assert_eq!(
             instance_health_details(&registry).since_ms,
             Some(7),
             "nothing has changed"
         );
-        registry.replace_replicated(10, [instance(true)]);
+        registry.replace_replicated_values(10, [instance(true)]);
         assert_eq!(
             instance_health_details(&registry).since_ms,
             None,

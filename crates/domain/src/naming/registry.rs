@@ -1,7 +1,7 @@
-//! The service registry of this node: its own records and replicas of the records of other nodes.
+//! The service registry of this node: its own instance records and replicas of the records of other nodes.
 
-mod listed;
 mod reads;
+mod service_index;
 mod writes;
 
 pub(super) use writes::ViewUpdater;
@@ -11,26 +11,26 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{Digest, RecordChangelog};
 use super::expiry::TOMBSTONE_MAX_MS;
 use super::instance::{DELETE_TIMEOUT_MS, HEARTBEAT_INTERVAL_MS, Instance};
-use super::own_keys::{OwnRecordKeys, RecordId};
-use super::reconnecting::ReconnectTracker;
-use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
+use super::local_record_keys::{LocalRecordKeys, RecordId};
+use super::reconnecting_clients::ReconnectTracker;
+use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::replica::ReplicaState;
 use super::service::Entry;
 use super::service_table::{SeededHashBuilder, ServiceTable};
-use super::stamp::{Clocks, Stamp};
-use super::wheel::TimerWheel;
+use super::timestamp::{Clocks, Timestamp};
+use super::timer_wheel::TimerWheel;
 
 /// How long a tombstone is kept beyond the delete timeout of the instance that it hides, in milliseconds.
 const TOMBSTONE_EXTRA_MS: u64 = 60_000;
 /// Above this number of tombstones, deregistering an unknown instance writes no tombstone. Otherwise a client could
 /// exhaust memory by deregistering arbitrary names.
 const UNKNOWN_INSTANCE_TOMBSTONES_MAX: usize = 10_000;
-/// How long after a deregistration a full heartbeat does not recreate the instance, in milliseconds. The heartbeat may
-/// have been sent before the deregistration.
+/// For this many milliseconds after a deregistration, a full heartbeat does not recreate the instance. The
+/// heartbeat may have been sent before the deregistration.
 pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
 
 /// An event for other parts of the server; drained with [`Registry::take_events`].
@@ -38,16 +38,16 @@ pub(super) const HEARTBEAT_HOLDOFF_MS: u64 = 10_000;
 pub enum RegistryEvent {
     /// The visible state of a service has changed.
     Changed {
-        /// The service.
+        /// Key of the changed service.
         service: ServiceKey,
-        /// New stamp of the service.
-        stamp: Stamp,
+        /// New logical timestamp of the service (`lastRefTime` in Nacos).
+        stamp: Timestamp,
     },
     /// A service has gained its first instance.
     Appeared(ServiceKey),
     /// A service has lost its last instance.
     Vanished {
-        /// The service.
+        /// Key of the service that is now empty.
         service: ServiceKey,
         /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed.
         is_deregistered: bool,
@@ -59,7 +59,7 @@ pub enum RegistryEvent {
     Replaced(ServiceKey),
     /// Another node has deregistered an instance that a connection to this node keeps alive. If the client then proves
     /// that it is alive, [`Registry::reregister_hidden_instances`] registers the instance again.
-    Covered(Arc<str>),
+    HiddenByTombstone(Arc<str>),
 }
 
 /// The kind of instances in a service.
@@ -81,11 +81,11 @@ impl Kind {
     }
 }
 
-/// Error returned when the service contains instances of the other kind.
+/// Error for an ephemeral registration in a persistent service, or the reverse.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("service {service} has {} instances", match .holds { Kind::Ephemeral => "ephemeral", Kind::Persistent => "persistent" })]
 pub struct InstanceKindMismatch {
-    /// The service.
+    /// Key of the service that rejected the registration.
     pub service: ServiceKey,
     /// The kind of instances that the service contains.
     pub holds: Kind,
@@ -94,7 +94,7 @@ pub struct InstanceKindMismatch {
 /// A timer for a heartbeat-based record, or for the tombstone that replaced it.
 #[derive(Debug)]
 pub(super) struct Timer {
-    /// The record to check. Its ID may have been reused since; checking the new record is harmless.
+    /// The instance record to check. Its ID may have been reused since; checking the new record is harmless.
     pub(super) record: RecordId,
     /// When the timer fires. It is valid only if [`Record::timer_ms`] has the same value.
     pub(super) at_ms: u64,
@@ -104,7 +104,7 @@ pub(super) struct Timer {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum HeartbeatResult {
     /// The instance is registered.
-    Taken {
+    Accepted {
         /// The heartbeat interval to return to the client, in milliseconds.
         interval_ms: u64,
     },
@@ -116,33 +116,33 @@ pub enum HeartbeatResult {
 /// milliseconds, which must never decrease.
 #[derive(Debug)]
 pub struct Registry {
-    pub(super) me: Origin,
+    pub(super) local_origin: Origin,
     pub(super) clocks: Clocks,
     pub(super) services: ServiceTable,
     /// Services that appear in lists.
-    pub(super) listed: listed::ServiceIndex,
+    pub(super) index: service_index::ServiceIndex,
     /// Records that each connection of this node keeps alive.
     pub(super) connections: HashMap<Arc<str>, BTreeSet<RecordId>, SeededHashBuilder>,
-    /// Keys of this node's records.
-    pub(super) own: OwnRecordKeys,
+    /// Keys of this node's instance records.
+    pub(super) own: LocalRecordKeys,
     pub(super) changes: RecordChangelog,
     pub(super) digest: Digest,
-    pub(super) copies: BTreeMap<Origin, ReplicaState>,
+    pub(super) replicas: BTreeMap<Origin, ReplicaState>,
     pub(super) timers: TimerWheel<Timer>,
     pub(super) events: Vec<RegistryEvent>,
-    /// Services whose stamps (logical timestamps) must be sent to peers; see [`Registry::take_changed_stamps`].
+    /// Services whose logical timestamps must be sent to peers; see [`Registry::take_changed_timestamps`].
     pub(super) restamped: Vec<ServiceKey>,
     /// True if the cluster has no other nodes.
-    pub(super) is_alone: bool,
+    pub(super) is_single_node: bool,
     /// Every member has acknowledged the changes of this node up to this revision.
     pub(super) confirmed_by_all: Revision,
     /// Number of tombstones written by this node.
     pub(super) tombstones: usize,
-    /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_deadlines`].
+    /// Monotonic time at which all heartbeat deadlines were last reset; see [`Registry::renew_heartbeat_deadlines`].
     pub(super) renewed_ms: u64,
-    /// Clients of lost nodes that are reconnecting.
-    pub(super) returning: ReconnectTracker,
-    /// Memory limit in bytes; see [`Registry::set_bytes_max`].
+    /// Clients of failed nodes that are reconnecting.
+    pub(super) reconnecting: ReconnectTracker,
+    /// Memory limit in bytes; see [`Registry::set_memory_limit`].
     pub(super) bytes_max: usize,
 }
 
@@ -153,9 +153,9 @@ pub struct Registration {
     pub instance: Instance,
     /// Whether the client reports the instance as healthy.
     pub healthy: bool,
-    /// The highest stamp of the instance known to the forwarding node. The new record must rank above it, because that
-    /// node may know of a deregistration that has not reached this node.
-    pub above: Stamp,
+    /// The highest timestamp of the instance known to the forwarding node. The new record must rank above it,
+    /// because that node may know of a deregistration that has not reached this node.
+    pub highest_known_timestamp: Timestamp,
 }
 
 impl Registration {
@@ -164,32 +164,32 @@ impl Registration {
         Registration {
             instance,
             healthy,
-            above: Stamp::default(),
+            highest_known_timestamp: Timestamp::default(),
         }
     }
 }
 
 impl Registry {
     /// An empty registry.
-    pub fn new(me: Origin, clocks: impl Into<Clocks>) -> Registry {
+    pub fn new(local_origin: Origin, clocks: impl Into<Clocks>) -> Registry {
         Registry {
-            me,
+            local_origin,
             clocks: clocks.into(),
             services: ServiceTable::default(),
-            listed: listed::ServiceIndex::default(),
+            index: service_index::ServiceIndex::default(),
             connections: HashMap::default(),
-            own: OwnRecordKeys::default(),
+            own: LocalRecordKeys::default(),
             changes: RecordChangelog::default(),
             digest: Digest::default(),
-            copies: BTreeMap::new(),
+            replicas: BTreeMap::new(),
             timers: TimerWheel::default(),
             events: Vec::new(),
             restamped: Vec::new(),
-            is_alone: false,
+            is_single_node: false,
             confirmed_by_all: Revision::default(),
             tombstones: 0,
             renewed_ms: 0,
-            returning: ReconnectTracker::default(),
+            reconnecting: ReconnectTracker::default(),
             bytes_max: 0,
         }
     }
@@ -197,7 +197,7 @@ impl Registry {
     /// Sets whether this is the only node. Other nodes may have older records of an instance that this node
     /// deregisters, so a multi-node cluster must keep tombstones longer.
     pub fn set_single_node(&mut self, is_alone: bool) {
-        self.is_alone = is_alone;
+        self.is_single_node = is_alone;
     }
 
     /// Drains the events since the last call, in order.
@@ -242,12 +242,12 @@ impl Registry {
         registration: Registration,
     ) -> Result<(), InstanceKindMismatch> {
         self.check_accepts_ephemeral(service, std::iter::once(endpoint))?;
-        self.register_checked(now_ms, owner, service, endpoint, registration);
+        self.register_after_kind_check(now_ms, owner, service, endpoint, registration);
         Ok(())
     }
 
     /// Registers an instance after the kind of the service has been checked.
-    fn register_checked(
+    fn register_after_kind_check(
         &mut self,
         now_ms: u64,
         owner: &Owner,
@@ -256,29 +256,29 @@ impl Registry {
         Registration {
             instance,
             healthy,
-            above,
+            highest_known_timestamp,
         }: Registration,
     ) {
-        let body = Body::Live {
+        let body = RecordBody::Live {
             instance: Arc::new(instance),
             healthy,
         };
-        let entry = self.entry(service, endpoint);
-        let highest = entry.map(Entry::highest_stamp).unwrap_or_default();
-        let wins = |record: &&Record| record.origin == self.me && record.owner == *owner;
+        let entry = self.instance_entry(service, endpoint);
+        let highest = entry.map(Entry::highest_timestamp).unwrap_or_default();
+        let wins = |record: &&Record| record.origin == self.local_origin && record.owner == *owner;
         let winner = entry.and_then(Entry::winning_record).filter(wins);
-        if winner.is_some_and(|record| record.body == body && record.stamp >= above) {
+        if winner.is_some_and(|record| record.body == body && record.stamp >= highest_known_timestamp) {
             // The registration is unchanged, so only update the time of the last activity.
             return self.record_activity(now_ms, service, endpoint, owner);
         }
         self.clocks
             .records
-            .observe(now_ms, Stamp(above.0.saturating_add(1)));
-        let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
+            .observe(now_ms, Timestamp(highest_known_timestamp.0.saturating_add(1)));
+        let stamp = self.clocks.records.next_timestamp(now_ms, highest);
+        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Replaces all instances that a connection has registered in a service by this set.
+    /// Replaces all instances that a connection has registered in a service with the given instances.
     ///
     /// # Errors
     /// The service contains persistent instances; nothing is changed.
@@ -301,7 +301,7 @@ impl Registry {
         let owner = Owner::Connection(Arc::clone(connection));
         for (endpoint, instance, healthy) in set {
             let registration = Registration::new(instance, healthy);
-            self.register_checked(now_ms, &owner, service, &endpoint, registration);
+            self.register_after_kind_check(now_ms, &owner, service, &endpoint, registration);
         }
         Ok(())
     }
@@ -309,16 +309,16 @@ impl Registry {
     /// Deregisters an instance and hides its records on other nodes. Returns false if this node does not know the
     /// instance. A tombstone is written even then, because another node may know it.
     pub fn deregister(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
-        let me = self.me;
-        let records = self.entry(service, endpoint).map(|entry| entry.records.iter());
+        let me = self.local_origin;
+        let records = self.instance_entry(service, endpoint).map(|entry| entry.records.iter());
         let own = records
             .into_iter()
             .flatten()
-            .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Beats);
+            .filter(|record| record.is_live() && record.origin == me && record.owner != Owner::Heartbeats);
         let own: Vec<Owner> = own.map(|record| record.owner.clone()).collect();
         let known = self.write_tombstone(now_ms, service, endpoint);
         for owner in own {
-            self.remove_own_record(now_ms, service, endpoint, &owner);
+            self.remove_local_record(now_ms, service, endpoint, &owner);
         }
         known
     }
@@ -326,7 +326,7 @@ impl Registry {
     /// Writes a tombstone that ranks above all records of an instance. Returns the same as [`Registry::deregister`].
     pub(super) fn write_tombstone(&mut self, now_ms: u64, service: &ServiceKey, endpoint: &Endpoint) -> bool {
         let records = self
-            .entry(service, endpoint)
+            .instance_entry(service, endpoint)
             .map(|entry| entry.records.as_slice());
         let records = records.unwrap_or_default();
         let live: Vec<_> = records.iter().filter(|record| record.is_live()).collect();
@@ -335,25 +335,25 @@ impl Registry {
             return false;
         }
         let longest = live.iter().filter_map(|record| match &record.body {
-            Body::Live { instance, .. } => Some(instance.delete_timeout_ms()),
-            Body::Tombstone { .. } => None,
+            RecordBody::Live { instance, .. } => Some(instance.delete_timeout_ms()),
+            RecordBody::Tombstone { .. } => None,
         });
         let keep_ms = longest.max().unwrap_or(DELETE_TIMEOUT_MS) + TOMBSTONE_EXTRA_MS;
         // On a single node, the tombstone only has to block heartbeats that are already in flight.
-        let keep_ms = match self.is_alone {
+        let keep_ms = match self.is_single_node {
             true => HEARTBEAT_HOLDOFF_MS,
             false => keep_ms.min(TOMBSTONE_MAX_MS),
         };
         if is_bug_enabled(Bug::NoTombstone) {
-            self.remove_own_record(now_ms, service, endpoint, &Owner::Beats);
+            self.remove_local_record(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
             let keep_ms = if is_bug_enabled(Bug::TombstoneForgotten) {
                 2_000
             } else {
                 keep_ms
             };
-            let tombstone = Body::Tombstone { keep_ms };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, tombstone);
+            let tombstone = RecordBody::Tombstone { keep_ms };
+            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, tombstone);
         }
         known
     }
@@ -366,28 +366,28 @@ impl Registry {
         endpoint: &Endpoint,
         full: Option<Instance>,
     ) -> HeartbeatResult {
-        let winner = self.entry(service, endpoint).and_then(Entry::winning_record);
+        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
         let (instance, fresh) = match winner {
             Some(Record {
                 origin,
                 owner,
-                body: Body::Live { instance, healthy },
+                body: RecordBody::Live { instance, healthy },
                 ..
             }) => {
-                let own = *origin == self.me && *owner == Owner::Beats;
+                let own = *origin == self.local_origin && *owner == Owner::Heartbeats;
                 let below = is_bug_enabled(Bug::BeatStaysBelow)
-                    && self.own_record(service, endpoint, &Owner::Beats).is_some();
+                    && self.local_record(service, endpoint, &Owner::Heartbeats).is_some();
                 let fresh = (own || below) && (*healthy || is_bug_enabled(Bug::NoRevival));
                 (Arc::clone(instance), fresh)
             }
             Some(Record {
-                body: Body::Tombstone { .. },
-                heard_ms,
+                body: RecordBody::Tombstone { .. },
+                last_activity_ms,
                 ..
             }) => match full {
                 None => return HeartbeatResult::Unknown,
-                Some(instance) if now_ms < heard_ms + HEARTBEAT_HOLDOFF_MS => {
-                    return accepted_heartbeat(&instance);
+                Some(instance) if now_ms < last_activity_ms + HEARTBEAT_HOLDOFF_MS => {
+                    return accepted_heartbeat_result(&instance);
                 }
                 Some(instance) => (Arc::new(instance), false),
             },
@@ -396,17 +396,17 @@ impl Registry {
                 Some(instance) => (Arc::new(instance), false),
             },
         };
-        let answer = accepted_heartbeat(&instance);
+        let response = accepted_heartbeat_result(&instance);
         if fresh {
-            self.record_activity(now_ms, service, endpoint, &Owner::Beats);
+            self.record_activity(now_ms, service, endpoint, &Owner::Heartbeats);
         } else {
-            let body = Body::Live {
+            let body = RecordBody::Live {
                 instance,
                 healthy: true,
             };
-            self.write_winning_record(now_ms, service, endpoint, &Owner::Beats, body);
+            self.write_superseding_record(now_ms, service, endpoint, &Owner::Heartbeats, body);
         }
-        answer
+        response
     }
 
     /// Removes all instances that a closed connection had registered.
@@ -430,7 +430,7 @@ impl Registry {
                 service, endpoint, ..
             }) = self.own.get(id).cloned()
             {
-                self.remove_own_record(now_ms, &service, &endpoint, &owner);
+                self.remove_local_record(now_ms, &service, &endpoint, &owner);
             }
         }
         more
@@ -447,20 +447,20 @@ impl Registry {
             else {
                 continue;
             };
-            let winner = self.entry(&service, &endpoint).and_then(Entry::winning_record);
+            let winner = self.instance_entry(&service, &endpoint).and_then(Entry::winning_record);
             if winner.is_some_and(Record::is_live) {
                 continue;
             }
-            if let Some(record) = self.own_record(&service, &endpoint, &owner) {
+            if let Some(record) = self.local_record(&service, &endpoint, &owner) {
                 let body = record.body.clone();
-                self.write_winning_record(now_ms, &service, &endpoint, &owner, body);
+                self.write_superseding_record(now_ms, &service, &endpoint, &owner, body);
             }
         }
     }
 }
 
-fn accepted_heartbeat(instance: &Instance) -> HeartbeatResult {
-    HeartbeatResult::Taken {
+fn accepted_heartbeat_result(instance: &Instance) -> HeartbeatResult {
+    HeartbeatResult::Accepted {
         interval_ms: instance.heartbeat_interval_ms().unwrap_or(HEARTBEAT_INTERVAL_MS),
     }
 }

@@ -10,15 +10,15 @@ use std::sync::Arc;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::bugs::{Bug, is_bug_enabled};
+use super::injected_bugs::{Bug, is_bug_enabled};
 use super::changes::{BUCKET_COUNT, Digest, RecordChange, bucket_index};
-use super::own_keys::RecordId;
-use super::record::{Body, Origin, Owner, Record, RecordKey, Revision};
+use super::local_record_keys::RecordId;
+use super::record::{Origin, Owner, Record, RecordBody, RecordKey, Revision};
 use super::registry::{Registry, RegistryEvent};
 use super::service::Service;
-use super::stamp::Stamp;
+use super::timestamp::Timestamp;
 
-/// The replication state of another node's records.
+/// The replication state of another node's instance records.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaState {
     pub(super) floor: Revision,
@@ -27,40 +27,42 @@ pub(super) struct ReplicaState {
     newest: Revision,
     pub(super) digest: Digest,
     pub(super) records: usize,
-    /// Set while the records are being removed incrementally: the next bucket, and the previous floor (the revision up
-    /// to which all changes were known). The floor itself is 0 meanwhile, so that a missing record is not mistaken for
-    /// a removed one.
+    /// Set while the instance records are being removed incrementally: the next bucket, and the previous
+    /// floor (the revision up to which all changes were known). The floor itself is 0 meanwhile, so that a
+    /// missing record is not mistaken for a removed one.
     pub(super) dropping: Option<(usize, Revision)>,
 }
 
-/// Progress of [`Registry::drop_origin`].
+/// Progress of [`Registry::drop_records_of_origin`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum DropProgress {
-    /// All records are removed.
+pub enum ReplicaRemovalProgress {
+    /// All instance records are removed.
     All,
     /// Records remain; call again soon.
     More,
-    /// Only tombstones that still hide a record remain; call again later.
-    Covering,
+    /// Only tombstones that still hide an instance record remain; call again later.
+    TombstonesRemain,
 }
 
-/// After removing this many records, a call stops at the end of the current bucket. Each record takes about 3 µs.
+/// After removing this many instance records, a call stops at the end of the current bucket. Each record
+/// takes about 3 µs.
 const DROP_BATCH_SIZE: usize = 1_000;
 
-/// One change of a record, as sent to peers.
+/// One change of an instance record, as sent to peers.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Delta {
-    /// The record.
+    /// Key of the changed record.
     pub key: RecordKey,
     /// Revision of the change.
     pub revision: Revision,
-    /// The new content; `None` if the record was removed.
-    pub written: Option<(Stamp, Body)>,
-    /// The sender's stamp (logical timestamp) of the service. The receiver raises its own stamp to at least this value.
-    pub service_stamp: Stamp,
+    /// The new content; `None` if the instance record was removed.
+    pub written: Option<(Timestamp, RecordBody)>,
+    /// The sender's logical timestamp of the service. The receiver raises its own timestamp to at least this
+    /// value.
+    pub service_stamp: Timestamp,
 }
 
-/// The changes of one origin between two revisions. Superseded changes are omitted.
+/// The changes of one origin node between two revisions. Superseded changes are omitted.
 #[derive(Clone, Debug, PartialEq)]
 pub struct Batch {
     /// The node that made the changes.
@@ -69,7 +71,7 @@ pub struct Batch {
     pub from: Revision,
     /// Inclusive upper bound of the revisions.
     pub through: Revision,
-    /// Sorted by revision.
+    /// The instance record changes, sorted by revision.
     pub deltas: Vec<Delta>,
 }
 
@@ -77,20 +79,20 @@ pub struct Batch {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum BatchRejected {
     /// Earlier changes are missing; the sender must restart from the revision `floor`.
-    #[error("changes after revision {} are missing", .floor.0)]
+    #[error("replicated instance changes after revision {} are missing", .floor.0)]
     Gap {
         /// All changes up to this revision are known.
         floor: Revision,
     },
-    /// The origin is this node itself. Others may only send records of its earlier runs.
+    /// The origin is this node itself. Peers may send records only from earlier runs of this node.
     #[error("rejected registry changes from a peer: they claim to originate from this node")]
     Own,
 }
 
 impl Registry {
-    /// Returns the origin of this node.
+    /// Returns the ID and boot number of this node.
     pub fn local_origin(&self) -> Origin {
-        self.me
+        self.local_origin
     }
 
     /// Revision of this node's newest change.
@@ -98,8 +100,8 @@ impl Registry {
         self.changes.newest_revision()
     }
 
-    /// Digest of this node's records as of its newest revision.
-    pub fn own_digest(&self) -> &Digest {
+    /// Digest of this node's instance records as of its newest revision.
+    pub fn local_records_digest(&self) -> &Digest {
         &self.digest
     }
 
@@ -113,10 +115,10 @@ impl Registry {
                 break;
             }
             let delta = match change {
-                RecordChange::Gone(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
-                RecordChange::Gone(key) => self.delta((**key).clone(), revision, None),
+                RecordChange::Removed(_) if is_bug_enabled(Bug::RemovalsAreNotSent) => continue,
+                RecordChange::Removed(key) => self.record_delta((**key).clone(), revision, None),
                 RecordChange::Written(id) => match self.own.get(*id) {
-                    Some(key) => self.own_delta(key, revision),
+                    Some(key) => self.local_record_delta(key, revision),
                     None => continue,
                 },
             };
@@ -126,7 +128,7 @@ impl Registry {
             }
         }
         Some(Batch {
-            origin: self.me,
+            origin: self.local_origin,
             from: known,
             through,
             deltas,
@@ -140,66 +142,66 @@ impl Registry {
         let mut deltas = preallocate_deltas(from, through, count_max);
         for (revision, id) in self.changes.records_in_revision_range(from, through) {
             let Some(key) = self.own.get(id) else { continue };
-            deltas.push(self.own_delta(key, revision));
+            deltas.push(self.local_record_delta(key, revision));
             if deltas.len() == count_max {
                 through = revision;
                 break;
             }
         }
         Batch {
-            origin: self.me,
+            origin: self.local_origin,
             from,
             through,
             deltas,
         }
     }
 
-    /// Returns the current content of a record owned by this node.
-    fn own_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
+    /// Returns the current content of an instance record owned by this node.
+    fn local_record_delta(&self, key: &RecordKey, revision: Revision) -> Delta {
         let service = self.services.get(&key.service);
         let entry = service.and_then(|service| service.entries.get(&key.endpoint));
-        let record = entry.and_then(|entry| entry.record(self.me, &key.owner));
+        let record = entry.and_then(|entry| entry.record(self.local_origin, &key.owner));
         record_to_delta(key.clone(), revision, service, record)
     }
 
-    pub(super) fn delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
+    pub(super) fn record_delta(&self, key: RecordKey, revision: Revision, record: Option<&Record>) -> Delta {
         let service = self.services.get(&key.service);
         record_to_delta(key, revision, service, record)
     }
 
     /// Returns the revision up to which this node has all changes of an origin.
-    pub fn complete_revision(&self, origin: Origin) -> Revision {
-        if origin == self.me {
+    pub fn contiguous_revision(&self, origin: Origin) -> Revision {
+        if origin == self.local_origin {
             return self.changes.newest_revision();
         }
-        let copies = self.copies.get(&origin);
+        let copies = self.replicas.get(&origin);
         copies.map(|copies| copies.floor).unwrap_or_default()
     }
 
-    /// Returns the newest known revision of an origin, even if earlier ones are missing. Never below
-    /// [`Registry::complete_revision`].
+    /// Returns the newest known revision of an origin node, even if earlier ones are missing. Never below
+    /// [`Registry::contiguous_revision`].
     pub fn newest_origin_revision(&self, origin: Origin) -> Revision {
         let copies = self
-            .copies
+            .replicas
             .get(&origin)
             .filter(|copies| copies.dropping.is_none());
         let newest = copies.map(|copies| copies.newest).unwrap_or_default();
-        newest.max(self.complete_revision(origin))
+        newest.max(self.contiguous_revision(origin))
     }
 
-    /// Returns the other origins whose records this node replicates, each with the revision up to which all its changes
-    /// are known, and its record count.
-    pub fn origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
-        let copies = self.copies.iter();
+    /// Returns the other origins whose instance records this node replicates, each with the revision up to
+    /// which all its changes are known, and its record count.
+    pub fn replicated_origins(&self) -> impl Iterator<Item = (Origin, Revision, usize)> {
+        let copies = self.replicas.iter();
         copies.map(|(origin, copies)| (*origin, copies.floor, copies.records))
     }
 
-    /// Digest of the records of an origin as of [`Registry::complete_revision`].
+    /// Digest of the instance records of an origin node as of [`Registry::contiguous_revision`].
     pub fn origin_digest(&self, origin: Origin) -> Option<&Digest> {
-        if origin == self.me {
+        if origin == self.local_origin {
             return Some(&self.digest);
         }
-        Some(&self.copies.get(&origin)?.digest)
+        Some(&self.replicas.get(&origin)?.digest)
     }
 
     /// Applies changes of another node.
@@ -208,7 +210,7 @@ impl Registry {
     /// See [`BatchRejected`]; nothing is changed.
     pub fn apply_batch(&mut self, now_ms: u64, batch: Batch) -> Result<Revision, BatchRejected> {
         self.check_remote_origin(batch.origin)?;
-        let floor = self.complete_revision(batch.origin);
+        let floor = self.contiguous_revision(batch.origin);
         if batch.from > floor {
             return Err(BatchRejected::Gap { floor });
         }
@@ -217,7 +219,7 @@ impl Registry {
                 change > known.unwrap_or(floor)
             });
         }
-        let copies = self.copies.entry(batch.origin).or_default();
+        let copies = self.replicas.entry(batch.origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(batch.through);
         Ok(copies.floor)
@@ -226,13 +228,13 @@ impl Registry {
     /// Returns this node's record or tombstone for a heartbeat-based instance. It is sent in response to a forwarded
     /// operation, so that the forwarding node can show the result to its client before regular replication delivers it.
     pub fn heartbeat_record_delta(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Delta> {
-        let record = self.own_record(service, endpoint, &Owner::Beats)?;
+        let record = self.local_record(service, endpoint, &Owner::Heartbeats)?;
         let key = RecordKey {
             service: service.clone(),
             endpoint: endpoint.clone(),
-            owner: Owner::Beats,
+            owner: Owner::Heartbeats,
         };
-        Some(self.delta(key, record.revision, Some(record)))
+        Some(self.record_delta(key, record.revision, Some(record)))
     }
 
     /// Applies a [`Registry::heartbeat_record_delta`] from another node ahead of its other changes, if that node is known. The same
@@ -240,7 +242,7 @@ impl Registry {
     /// ([`Registry::newest_origin_revision`]), so that replicas do not diverge if the origin fails before sending it.
     pub fn apply_record(&mut self, now_ms: u64, origin: Origin, record: Delta) {
         let Some(copies) = self
-            .copies
+            .replicas
             .get(&origin)
             .filter(|copies| copies.dropping.is_none())
         else {
@@ -252,26 +254,26 @@ impl Registry {
         });
     }
 
-    /// Completes a full sync. Call this after every bucket of an origin was replaced with data that includes the
-    /// changes up to `through`.
+    /// Completes a full sync. Call this after every bucket of an origin node was replaced with data that
+    /// includes the changes up to `through`.
     pub fn finish_full_sync(&mut self, origin: Origin, through: Revision) {
         if self.check_remote_origin(origin).is_err() {
             return;
         }
-        // There is no entry yet if all buckets were empty.
-        let copies = self.copies.entry(origin).or_default();
+        // The peer has no replica state yet if it had no instance records.
+        let copies = self.replicas.entry(origin).or_default();
         copies.dropping = None;
         copies.floor = copies.floor.max(through);
     }
 
-    /// Removes the records of another origin that has left permanently or has restarted. A tombstone is kept while it
-    /// hides a record. Large numbers of records take several calls.
-    pub fn drop_origin(&mut self, now_ms: u64, origin: Origin) -> DropProgress {
-        if origin == self.me {
-            return DropProgress::All;
+    /// Removes the instance records of another origin node that has left permanently or has restarted. A
+    /// tombstone is kept while it hides a record. Large numbers of records take several calls.
+    pub fn drop_records_of_origin(&mut self, now_ms: u64, origin: Origin) -> ReplicaRemovalProgress {
+        if origin == self.local_origin {
+            return ReplicaRemovalProgress::All;
         }
-        let Some(copies) = self.copies.get_mut(&origin) else {
-            return DropProgress::All;
+        let Some(copies) = self.replicas.get_mut(&origin) else {
+            return ReplicaRemovalProgress::All;
         };
         let (from, floor) = copies.dropping.take().unwrap_or((0, copies.floor));
         copies.floor = Revision::default();
@@ -279,28 +281,28 @@ impl Registry {
         let mut dropped = 0;
         for bucket in from..BUCKET_COUNT {
             if dropped >= DROP_BATCH_SIZE {
-                if let Some(copies) = self.copies.get_mut(&origin) {
+                if let Some(copies) = self.replicas.get_mut(&origin) {
                     copies.dropping = Some((bucket, floor));
                 }
-                return DropProgress::More;
+                return ReplicaRemovalProgress::More;
             }
-            dropped += self.drop_bucket(now_ms, origin, bucket);
+            dropped += self.drop_replicas_in_bucket(now_ms, origin, bucket);
         }
-        match self.copies.get_mut(&origin) {
+        match self.replicas.get_mut(&origin) {
             Some(copies) if copies.records > 0 => {
                 copies.floor = floor;
-                DropProgress::Covering
+                ReplicaRemovalProgress::TombstonesRemain
             }
             _ => {
-                self.copies.remove(&origin);
-                DropProgress::All
+                self.replicas.remove(&origin);
+                ReplicaRemovalProgress::All
             }
         }
     }
 
-    /// Removes another origin's records in a bucket, except tombstones that hide a record. Returns how many records
-    /// there were.
-    fn drop_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
+    /// Removes another node's instance records from a bucket of services, except tombstones that hide a
+    /// record. Returns how many records there were.
+    fn drop_replicas_in_bucket(&mut self, now_ms: u64, origin: Origin, bucket: usize) -> usize {
         let keys = self.record_keys_in_bucket(origin, bucket);
         let count = keys.len();
         for key in keys {
@@ -311,14 +313,15 @@ impl Registry {
         count
     }
 
-    /// Drains the services that have changed visibly since the last call, each once with its stamp. Empty on a single
-    /// node.
+    /// Drains the services that have changed visibly since the last call, each once with its timestamp. Empty
+    /// on a single node.
     ///
-    /// Each node allocates stamps from its own clock, which may be ahead of others. If a service changes twice in quick
-    /// succession, a peer may serve the first change with a higher stamp than the originating node assigns to the
-    /// second. A client that switches from the peer to the originating node would ignore the second change as stale. So
-    /// nodes exchange their stamps, and each raises its own to the highest.
-    pub fn take_changed_stamps(&mut self) -> Vec<(ServiceKey, Stamp)> {
+    /// Each node allocates timestamps from its own clock, which may be ahead of others. If a service changes
+    /// twice in quick succession, a peer may serve the first change with a higher timestamp than the
+    /// originating node assigns to the second. A client that switches from the peer to the originating node
+    /// would ignore the second change as stale. So nodes exchange their timestamps, and each raises its own
+    /// to the highest.
+    pub fn take_changed_timestamps(&mut self) -> Vec<(ServiceKey, Timestamp)> {
         let services = std::mem::take(&mut self.restamped);
         let stamped = services.into_iter().filter_map(|key| {
             let service = self.services.get_mut(&key)?;
@@ -328,8 +331,8 @@ impl Registry {
         stamped.collect()
     }
 
-    /// Raises the stamp of a service to at least the stamp that a peer has served.
-    pub fn raise_to_peer_stamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Stamp) {
+    /// Raises the timestamp of a service to at least the timestamp that a peer has served.
+    pub fn raise_to_peer_timestamp(&mut self, now_ms: u64, service: &ServiceKey, stamp: Timestamp) {
         self.clocks.lists.observe(now_ms, stamp);
         if let Some(service) = self.services.get_mut(service) {
             service.stamp = service.stamp.max(stamp);
@@ -338,7 +341,7 @@ impl Registry {
 
     /// True for a tombstone that hides a live record.
     fn hides_live_record(&self, origin: Origin, key: &RecordKey) -> bool {
-        let Some(entry) = self.entry(&key.service, &key.endpoint) else {
+        let Some(entry) = self.instance_entry(&key.service, &key.endpoint) else {
             return false;
         };
         let tombstone = entry
@@ -354,14 +357,14 @@ impl Registry {
     }
 
     pub(super) fn check_remote_origin(&self, origin: Origin) -> Result<(), BatchRejected> {
-        if origin.node == self.me.node && origin.boot >= self.me.boot {
+        if origin.node == self.local_origin.node && origin.boot >= self.local_origin.boot {
             return Err(BatchRejected::Own);
         }
         Ok(())
     }
 
-    /// Applies a change to the replica of another node's record if `is_news` returns true. `is_news` receives the
-    /// revision of the replica, if any, and the revision of the change.
+    /// Applies a change to the replica of another node's instance record if `is_news` returns true. `is_news`
+    /// receives the revision of the replica, if any, and the revision of the change.
     pub(super) fn write_replica(
         &mut self,
         now_ms: u64,
@@ -376,7 +379,7 @@ impl Registry {
             service_stamp,
         } = delta;
         let before = self
-            .entry(&key.service, &key.endpoint)
+            .instance_entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner));
         if !is_news(before.map(|record| record.revision), revision) {
             return;
@@ -386,7 +389,7 @@ impl Registry {
         };
         let before = before.map(|record| record.digest(&key.service, &key.endpoint));
         self.clocks.records.observe(now_ms, stamp);
-        let covers = matches!(body, Body::Tombstone { .. });
+        let covers = matches!(body, RecordBody::Tombstone { .. });
         let record = Record {
             origin,
             id: RecordId::NONE,
@@ -394,16 +397,16 @@ impl Registry {
             stamp,
             revision,
             body,
-            heard_ms: now_ms,
+            last_activity_ms: now_ms,
             timer_ms: u64::MAX,
         };
         let digest = record.digest(&key.service, &key.endpoint);
-        let copies = self.copies.entry(origin).or_default();
+        let copies = self.replicas.entry(origin).or_default();
         copies.newest = copies.newest.max(revision);
         let bucket = bucket_index(&key.service);
-        copies.digest.toggle(bucket, digest);
+        copies.digest.toggle_record(bucket, digest);
         match before {
-            Some(before) => copies.digest.toggle(bucket, before),
+            Some(before) => copies.digest.toggle_record(bucket, before),
             None => copies.records += 1,
         }
         self.edit_entry(now_ms, &key.service, &key.endpoint, service_stamp, |entry| {
@@ -411,43 +414,42 @@ impl Registry {
         });
         self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
         if covers {
-            self.emit_hidden_connection_events(&key.service, &key.endpoint);
+            self.emit_hidden_by_tombstone_events(&key.service, &key.endpoint);
         }
     }
 
     pub(super) fn remove_replica(&mut self, now_ms: u64, origin: Origin, key: &RecordKey) {
         let before = self
-            .entry(&key.service, &key.endpoint)
+            .instance_entry(&key.service, &key.endpoint)
             .and_then(|entry| entry.record(origin, &key.owner))
             .map(|record| record.digest(&key.service, &key.endpoint));
         let Some(before) = before else { return };
-        if let Some(copies) = self.copies.get_mut(&origin) {
-            copies.digest.toggle(bucket_index(&key.service), before);
+        if let Some(copies) = self.replicas.get_mut(&origin) {
+            copies.digest.toggle_record(bucket_index(&key.service), before);
             copies.records -= 1;
         }
-        self.edit_entry(now_ms, &key.service, &key.endpoint, Stamp::default(), |entry| {
+        self.edit_entry(now_ms, &key.service, &key.endpoint, Timestamp::default(), |entry| {
             entry
                 .records
                 .retain(|record| record.origin != origin || record.owner != key.owner);
         });
     }
 
-    /// Emits [`RegistryEvent::Covered`] for each connection of this node that keeps alive an instance that a tombstone
-    /// hides.
-    fn emit_hidden_connection_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
-        let Some(entry) = self.entry(service, endpoint) else {
+    /// Emits [`RegistryEvent::HiddenByTombstone`] for each local connection whose instance is hidden by a tombstone.
+    fn emit_hidden_by_tombstone_events(&mut self, service: &ServiceKey, endpoint: &Endpoint) {
+        let Some(entry) = self.instance_entry(service, endpoint) else {
             return;
         };
         if entry.winning_record().is_some_and(Record::is_live) {
             return;
         }
-        let covered: Vec<Arc<str>> = self.own_connections(entry);
+        let covered: Vec<Arc<str>> = self.local_connections_of_instance(entry);
         self.events
-            .extend(covered.into_iter().map(RegistryEvent::Covered));
+            .extend(covered.into_iter().map(RegistryEvent::HiddenByTombstone));
     }
 }
 
-/// Converts a record to a delta, or to a removal if there is no record.
+/// Converts an instance record to a delta, or to a removal if there is no record.
 fn record_to_delta(
     key: RecordKey,
     revision: Revision,
@@ -467,6 +469,6 @@ const PREALLOCATED_DELTAS_MAX: usize = 256;
 
 /// Preallocates space for the changes between two revisions, to avoid repeated reallocation.
 fn preallocate_deltas(from: Revision, through: Revision, count_max: usize) -> Vec<Delta> {
-    let most = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
-    Vec::with_capacity(most.min(count_max).min(PREALLOCATED_DELTAS_MAX))
+    let max = usize::try_from(through.0.saturating_sub(from.0)).unwrap_or(PREALLOCATED_DELTAS_MAX);
+    Vec::with_capacity(max.min(count_max).min(PREALLOCATED_DELTAS_MAX))
 }

@@ -7,11 +7,11 @@ use std::sync::Arc;
 use crate::model::{Endpoint, ServiceKey};
 
 use super::instance::Instance;
-use super::overlay::OperatorSettings;
-use super::record::{Body, Origin, Owner, Record};
+use super::operator_settings::OperatorSettings;
+use super::record::{Origin, Owner, Record, RecordBody};
 use super::registry::Kind;
-use super::stamp::Stamp;
-use super::synced::merge_with_synced_instance;
+use super::timestamp::Timestamp;
+use super::mirrored_instances::merge_with_mirrored_instance;
 
 /// An instance as readers see it.
 #[derive(Clone, Debug, PartialEq)]
@@ -22,11 +22,11 @@ pub struct InstanceView {
     pub healthy: bool,
     /// True if a client keeps the instance alive, false if it is stored in the replicated state.
     pub ephemeral: bool,
-    /// True for a copy of an instance that is registered in another registry.
+    /// True for an instance mirrored from a remote registry.
     pub is_copy: bool,
 }
 
-/// An instance in the replicated state: a persistent one, or the copy of one that is registered in another registry.
+/// An instance in the replicated state: either persistent, or mirrored from a remote registry.
 #[derive(Clone, Debug, PartialEq)]
 pub struct StoredInstance {
     /// The registered settings.
@@ -38,11 +38,11 @@ pub struct StoredInstance {
 /// All records of one instance.
 #[derive(Debug, Default)]
 pub(crate) struct Entry {
-    /// Records of all origins. There is nearly always exactly one.
+    /// Records of all origin nodes. There is nearly always exactly one.
     pub(super) records: Vec<Record>,
     pub(super) persistent: Option<StoredInstance>,
-    /// A copy of an ephemeral instance from a remote registry (`crate::follow`). It is visible as long as no client has
-    /// registered the instance locally.
+    /// An ephemeral instance mirrored from a remote registry (`crate::follow`). It is visible as long as no
+    /// client has registered the instance locally.
     pub(super) copy: Option<Box<StoredInstance>>,
     /// Monotonic time of the last health change, in milliseconds; see
     /// [`HealthDetails::since_ms`](super::health::HealthDetails::since_ms).
@@ -52,10 +52,10 @@ pub(crate) struct Entry {
 impl Entry {
     /// Returns the winning record: the one with the highest rank.
     pub(super) fn winning_record(&self) -> Option<&Record> {
-        self.records.iter().max_by_key(|record| record.rank())
+        self.records.iter().max_by_key(|record| record.precedence_key())
     }
 
-    /// The record of an origin with this owner.
+    /// The instance record of an origin node with this owner.
     pub(super) fn record(&self, origin: Origin, owner: &Owner) -> Option<&Record> {
         let mut records = self.records.iter();
         records.find(|record| record.origin == origin && record.owner == *owner)
@@ -66,7 +66,7 @@ impl Entry {
         records.find(|record| record.origin == origin && record.owner == *owner)
     }
 
-    /// Adds a record, or replaces the one with the same origin and owner.
+    /// Adds an instance record, or replaces the one with the same origin and owner.
     pub(super) fn upsert_record(&mut self, record: Record) {
         match self.record_mut(record.origin, &record.owner) {
             Some(old) => *old = record,
@@ -78,8 +78,8 @@ impl Entry {
         }
     }
 
-    /// The highest stamp of all records of the instance.
-    pub(super) fn highest_stamp(&self) -> Stamp {
+    /// The highest timestamp of all records of the instance.
+    pub(super) fn highest_timestamp(&self) -> Timestamp {
         let stamps = self.records.iter().map(|record| record.stamp);
         stamps.max().unwrap_or_default()
     }
@@ -89,11 +89,11 @@ impl Entry {
     }
 }
 
-/// The visible effect of a change to an entry.
+/// The visible effect of a change to an instance entry.
 #[derive(Clone, Copy, Debug, Default)]
 pub(super) struct EditOutcome {
     /// True if readers see a difference.
-    pub(super) differs: bool,
+    pub(super) is_changed: bool,
     /// True if the instance was deregistered; false if its heartbeats stopped or its connection closed. Meaningless
     /// while the instance exists.
     pub(super) is_deregistered: bool,
@@ -106,10 +106,11 @@ pub(super) struct EditOutcome {
 pub(super) struct Service {
     pub(super) key: ServiceKey,
     /// Logical timestamp of the service, called `lastRefTime` in Nacos. It increases with every visible change.
-    pub(super) stamp: Stamp,
-    /// The stamp of the last visible change. `stamp` may have been raised since then without one.
-    pub(super) content: Stamp,
-    /// True if the service is in the list for [`Registry::take_changed_stamps`](super::registry::Registry::take_changed_stamps).
+    pub(super) stamp: Timestamp,
+    /// The timestamp of the last visible change. `stamp` may have been raised since then without a visible
+    /// change.
+    pub(super) content_timestamp: Timestamp,
+    /// True if the service is in the list for [`Registry::take_changed_timestamps`](super::registry::Registry::take_changed_timestamps).
     pub(super) is_restamped: bool,
     pub(super) entries: BTreeMap<Endpoint, Entry>,
     /// Number of entries with an instance that readers may see, as opposed to only a tombstone.
@@ -120,22 +121,22 @@ pub(super) struct Service {
     /// Monotonic time since which the service has had no instances, in milliseconds; `None` while it has any.
     pub(super) empty_since: Option<u64>,
     /// The kind of the last instance, if it was removed recently. As in Nacos, the service stays listed for a while.
-    pub(super) was: Option<Kind>,
+    pub(super) last_kind: Option<Kind>,
 }
 
 impl Service {
-    pub(super) fn new(key: ServiceKey, now_ms: u64, stamp: Stamp) -> Service {
+    pub(super) fn new(key: ServiceKey, now_ms: u64, stamp: Timestamp) -> Service {
         Service {
             key,
             stamp,
-            content: stamp,
+            content_timestamp: stamp,
             is_restamped: false,
             entries: BTreeMap::new(),
             live: 0,
             persistent: 0,
             overlay: OperatorSettings::default(),
             empty_since: Some(now_ms),
-            was: None,
+            last_kind: None,
         }
     }
 
@@ -157,8 +158,8 @@ impl Service {
                 stood = entry.persistent.is_some();
                 edit(entry);
                 stands = entry.persistent.is_some();
-                // The tombstone of a deregistration ranks above the record that it hides. An expired record is simply
-                // removed, which may expose an older tombstone.
+                // The tombstone of a deregistration ranks above the instance record that it hides. An expired
+                // record is simply removed, which may expose an older tombstone.
                 is_deregistered = stood || entry.winning_record().map(|record| record.stamp) > output;
                 let after = build_instance_view(overlay, endpoint, entry);
                 entry.record_health_change(now_ms, before.as_ref(), after.as_ref());
@@ -182,7 +183,11 @@ impl Service {
         self.persistent = self.persistent + usize::from(stands) - usize::from(stood);
         self.live = self.live + usize::from(after.is_some()) - usize::from(before.is_some());
         self.empty_since = (self.live == 0).then(|| self.empty_since.unwrap_or(now_ms));
-        self.was = if self.live == 0 { held.or(self.was) } else { None };
+        self.last_kind = if self.live == 0 {
+            held.or(self.last_kind)
+        } else {
+            None
+        };
         let is_copy = |seen: &Option<InstanceView>| seen.as_ref().map(|seen| seen.is_copy);
         let is_replaced = is_copy(&before) != is_copy(&after);
         // Only operators see the source of an instance, so subscribers need no notification.
@@ -193,7 +198,7 @@ impl Service {
             })
         };
         EditOutcome {
-            differs: shown(before) != shown(after),
+            is_changed: shown(before) != shown(after),
             is_deregistered,
             is_replaced,
         }
@@ -201,7 +206,7 @@ impl Service {
 
     /// True for a service that appears in lists.
     pub(super) fn is_listed(&self) -> bool {
-        self.live > 0 || self.overlay.service.is_some() || self.was.is_some()
+        self.live > 0 || self.overlay.service.is_some() || self.last_kind.is_some()
     }
 
     /// An instance as readers see it.
@@ -237,13 +242,13 @@ fn build_instance_view(
     entry: &Entry,
 ) -> Option<InstanceView> {
     let (instance, healthy, ephemeral, is_copy) = match entry.winning_record().map(|record| &record.body) {
-        Some(Body::Live { instance, healthy }) => (
-            merge_with_synced_instance(instance, entry.copy.as_deref()),
+        Some(RecordBody::Live { instance, healthy }) => (
+            merge_with_mirrored_instance(instance, entry.copy.as_deref()),
             *healthy,
             true,
             false,
         ),
-        Some(Body::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
+        Some(RecordBody::Tombstone { .. }) | None => match (&entry.persistent, &entry.copy) {
             (Some(persistent), _) => (Arc::clone(&persistent.instance), persistent.healthy, false, false),
             (None, Some(copy)) => (Arc::clone(&copy.instance), copy.healthy, true, true),
             (None, None) => return None,

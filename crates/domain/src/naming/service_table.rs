@@ -49,7 +49,7 @@ impl ServiceTable {
 
     /// The service; created by `make` if it does not exist.
     pub(super) fn get_or_insert(&mut self, key: &ServiceKey, make: impl FnOnce() -> Service) -> &mut Service {
-        // Cannot panic: the index is a hash modulo the number of buckets.
+        // Cannot panic: the index is a hash modulo the number of service buckets.
         let bucket = &mut self.buckets[bucket_index(key)];
         match bucket.entry(key.clone()) {
             Entry::Occupied(found) => found.into_mut(),
@@ -60,7 +60,6 @@ impl ServiceTable {
         }
     }
 
-    /// Number of services.
     pub(super) fn len(&self) -> usize {
         self.names.len()
     }
@@ -121,7 +120,7 @@ impl Hasher for ChainedHasher {
         self.0 = xxhash_rust::xxh3::xxh3_64_with_seed(bytes, self.0);
     }
 
-    /// Called at the end of a string. It makes no difference for a key that is a single string.
+    /// Called at the end of a string. The terminator is not needed for a key that is a single string.
     fn write_u8(&mut self, end: u8) {
         self.0 = self.0.rotate_left(8) ^ u64::from(end);
     }
@@ -135,7 +134,7 @@ impl Hasher for ChainedHasher {
 mod tests {
     use super::*;
     use crate::model::NamespaceId;
-    use crate::naming::Stamp;
+    use crate::naming::Timestamp;
 
     fn key(number: usize) -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", &format!("s{number:05}"))
@@ -146,7 +145,7 @@ mod tests {
         let mut services = ServiceTable::default();
         for number in 0..10_000 {
             let key = key(number);
-            services.get_or_insert(&key, || Service::new(key.clone(), 0, Stamp::default()));
+            services.get_or_insert(&key, || Service::new(key.clone(), 0, Timestamp::default()));
         }
         let names: Vec<_> = services.names().iter().cloned().collect();
         assert_eq!(names, (0..10_000).map(key).collect::<Vec<_>>());

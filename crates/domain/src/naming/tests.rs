@@ -12,7 +12,7 @@ const LOCAL_ORIGIN: Origin = Origin { node: 1, boot: 1 };
 const PEER_ORIGIN: Origin = Origin { node: 2, boot: 1 };
 
 fn registry(me: Origin) -> Registry {
-    Registry::new(me, StampClock::new(1_000_000, 0))
+    Registry::new(me, TimestampClock::new(1_000_000, 0))
 }
 
 fn service(name: &str) -> ServiceKey {
@@ -60,7 +60,7 @@ fn register(registry: &mut Registry, now_ms: u64, owner: &Owner, name: &str, por
 
 /// Sends `to` the changes of `from` that it is missing. Returns true if there were any.
 fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
-    let mut known = to.complete_revision(from.local_origin());
+    let mut known = to.contiguous_revision(from.local_origin());
     let mut sent = false;
     while known < from.newest_revision() {
         let batch = from.change_batch(known, 2).expect("nothing was forgotten");
@@ -68,12 +68,12 @@ fn replicate_changes(now_ms: u64, from: &Registry, to: &mut Registry) -> bool {
         sent = true;
     }
     if sent {
-        assert_eq!(to.origin_digest(from.local_origin()), Some(from.own_digest()));
+        assert_eq!(to.origin_digest(from.local_origin()), Some(from.local_records_digest()));
     }
     sent
 }
 
-/// Copies a bucket page by page.
+/// Copies a service bucket page by page.
 fn copy_bucket(now_ms: u64, from: &Registry, to: &mut Registry, bucket: usize) {
     let mut after = None;
     loop {
@@ -97,14 +97,14 @@ fn count_change_events(registry: &mut Registry) -> usize {
 #[test]
 fn instance_expires_only_without_heartbeats() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
-    register(&mut registry, 0, &Owner::Beats, "s", 2);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 2);
     for now_ms in (0..60_000).step_by(100) {
         registry.tick(now_ms);
         if now_ms % 5_000 == 0 {
             assert_eq!(
                 registry.heartbeat(now_ms, &service("s"), &endpoint_with_port(1), None),
-                HeartbeatResult::Taken { interval_ms: 5_000 }
+                HeartbeatResult::Accepted { interval_ms: 5_000 }
             );
         }
         let second = match now_ms {
@@ -120,16 +120,16 @@ fn instance_expires_only_without_heartbeats() {
         HeartbeatResult::Unknown
     );
     let full = registry.heartbeat(60_000, &service("s"), &endpoint_with_port(2), Some(instance(2.0)));
-    assert_eq!(full, HeartbeatResult::Taken { interval_ms: 5_000 });
+    assert_eq!(full, HeartbeatResult::Accepted { interval_ms: 5_000 });
     assert_eq!(visible_instances(&registry, "s"), [(1, true), (2, true)]);
 }
 
 #[test]
 fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 1);
-    register(&mut registry, 10, &Owner::Beats, "s", 1);
+    register(&mut registry, 10, &Owner::Heartbeats, "s", 1);
     assert_eq!(count_change_events(&mut registry), 0, "a redo is not a change");
     let newest = registry.newest_revision();
     registry.heartbeat(1_000, &service("s"), &endpoint_with_port(1), None);
@@ -153,7 +153,7 @@ fn heartbeat_restores_health_and_only_visible_changes_emit_events() {
 }
 
 /// Returns, for each service that has lost its last instance, whether that instance was deregistered.
-fn take_vanished_event_flags(registry: &mut Registry) -> Vec<bool> {
+fn take_last_instance_deregistered_flags(registry: &mut Registry) -> Vec<bool> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
@@ -170,8 +170,8 @@ fn every_node_knows_if_last_instance_was_deregistered() {
         change(&mut one);
         replicate_changes(now_ms, &one, &mut other);
         [
-            take_vanished_event_flags(&mut one),
-            take_vanished_event_flags(&mut other),
+            take_last_instance_deregistered_flags(&mut one),
+            take_last_instance_deregistered_flags(&mut other),
         ]
     };
     let on_both = |events: &[bool]| [events.to_vec(), events.to_vec()];
@@ -179,7 +179,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     let id: Arc<str> = "c".into();
     let connected = connection("c");
 
-    let beats = both(0, &mut |one| register(one, 0, &Owner::Beats, "s", 1));
+    let beats = both(0, &mut |one| register(one, 0, &Owner::Heartbeats, "s", 1));
     assert_eq!(beats, none);
     assert_eq!(
         both(1, &mut |one| one.deregister_http(
@@ -189,7 +189,7 @@ fn every_node_knows_if_last_instance_was_deregistered() {
         )),
         reported
     );
-    both(2, &mut |one| register(one, 2, &Owner::Beats, "t", 1));
+    both(2, &mut |one| register(one, 2, &Owner::Heartbeats, "t", 1));
     let silent = both(31_000, &mut |one| {
         one.tick(31_000);
     });
@@ -205,30 +205,30 @@ fn every_node_knows_if_last_instance_was_deregistered() {
     assert_eq!(both(31_004, &mut |one| one.disconnect(31_004, &id)), lost);
 }
 
-/// Returns the stamp of the instance list that readers of a service get.
-fn stamp(registry: &Registry, name: &str) -> Stamp {
-    let version = registry.service_stamps(&service(name));
+/// Returns the timestamp of the instance list that readers of a service get.
+fn stamp(registry: &Registry, name: &str) -> Timestamp {
+    let version = registry.service_timestamps(&service(name));
     version.expect("a service that is known").1
 }
 
 #[test]
-fn service_stamp_increases_with_every_change() {
+fn service_timestamp_increases_with_every_change() {
     let mut registry = registry(LOCAL_ORIGIN);
-    let mut last = Stamp::default();
+    let mut last = Timestamp::default();
     for round in 0..50 {
-        register(&mut registry, 0, &Owner::Beats, "s", round);
+        register(&mut registry, 0, &Owner::Heartbeats, "s", round);
         let stamp = stamp(&registry, "s");
         assert!(stamp > last, "{stamp:?} after {last:?} in the same millisecond");
         last = stamp;
     }
-    assert!(registry.raise_stamp(0, &service("s")) > last);
+    assert!(registry.raise_timestamp(0, &service("s")) > last);
 }
 
 #[test]
-fn receiver_of_change_has_higher_stamp_than_sender() {
+fn receiver_of_change_has_higher_timestamp_than_sender() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut b, 0, &Owner::Beats, "s", 2);
-    register(&mut a, 9, &Owner::Beats, "s", 1);
+    register(&mut b, 0, &Owner::Heartbeats, "s", 2);
+    register(&mut a, 9, &Owner::Heartbeats, "s", 1);
     replicate_changes(9, &a, &mut b);
     assert_ne!(visible_instances(&a, "s"), visible_instances(&b, "s"));
     assert!(
@@ -255,11 +255,11 @@ fn two_connections_may_own_one_instance() {
     assert_eq!(visible_instances(&registry, "s"), []);
 }
 
-fn hidden_connections(registry: &mut Registry) -> Vec<String> {
+fn connections_hidden_by_tombstone(registry: &mut Registry) -> Vec<String> {
     let events = registry.take_events().into_iter();
     events
         .filter_map(|event| match event {
-            RegistryEvent::Covered(connection) => Some(connection.to_string()),
+            RegistryEvent::HiddenByTombstone(connection) => Some(connection.to_string()),
             _ => None,
         })
         .collect()
@@ -286,19 +286,19 @@ fn grpc_deregistration_affects_own_connection_and_probes_others() {
     registry.take_events();
     registry.deregister_grpc(10, &"new".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
-    assert_eq!(hidden_connections(&mut registry), ["old"]);
+    assert_eq!(connections_hidden_by_tombstone(&mut registry), ["old"]);
     // The connection has already deregistered its only instance, so nothing changes.
     registry.deregister_grpc(11, &"new".into(), &service("s"), &endpoint_with_port(2));
     registry.deregister_grpc(11, &"old".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(
         (
             visible_instances(&registry, "s"),
-            hidden_connections(&mut registry)
+            connections_hidden_by_tombstone(&mut registry)
         ),
         (vec![], vec![])
     );
     assert_eq!(
-        registry.own_record_count(),
+        registry.local_record_count(),
         1,
         "a tombstone: another node's word may be on its way"
     );
@@ -317,8 +317,9 @@ fn grpc_deregistration_hides_only_older_remote_connections() {
     replicate_changes(3, &b, &mut c);
     a.deregister_grpc(4, &"first".into(), &service("s"), &endpoint_with_port(1));
     assert_eq!(visible_instances(&a, "s"), [(1, true)]);
-    assert_eq!(a.own_record_count(), 0);
-    // Same case, but the first node was killed before it could send a change, so its replicated record must be hidden.
+    assert_eq!(a.local_record_count(), 0);
+    // The client has moved to another node, but its first node was killed before it could send a change, so
+    // its replicated record must be hidden.
     b.deregister_grpc(5, &"second".into(), &service("s"), &endpoint_with_port(1));
     replicate_changes(6, &b, &mut c);
     assert_eq!(
@@ -337,7 +338,7 @@ fn new_connection_can_deregister_instance_of_lost_connection() {
     a.take_events();
     replicate_changes(3, &b, &mut a);
     assert_eq!(
-        (visible_instances(&a, "s"), hidden_connections(&mut a)),
+        (visible_instances(&a, "s"), connections_hidden_by_tombstone(&mut a)),
         (vec![], vec!["lost".to_owned()])
     );
     a.reregister_hidden_instances(4, &"lost".into());
@@ -370,7 +371,7 @@ fn batch_registration_replaces_previous_instances() {
 #[test]
 fn in_flight_messages_do_not_restore_deregistered_instance() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     assert!(registry.deregister(1_000, &service("s"), &endpoint_with_port(1)));
     assert!(
         !registry.deregister(1_000, &service("s"), &endpoint_with_port(1)),
@@ -383,12 +384,12 @@ fn in_flight_messages_do_not_restore_deregistered_instance() {
     let beat = registry.heartbeat(10_999, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(
         (beat, visible_instances(&registry, "s")),
-        (HeartbeatResult::Taken { interval_ms: 5_000 }, vec![])
+        (HeartbeatResult::Accepted { interval_ms: 5_000 }, vec![])
     );
     registry.heartbeat(11_000, &service("s"), &endpoint_with_port(1), Some(instance(1.0)));
     assert_eq!(visible_instances(&registry, "s"), [(1, true)]);
     registry.deregister(12_000, &service("s"), &endpoint_with_port(1));
-    register(&mut registry, 12_001, &Owner::Beats, "s", 1);
+    register(&mut registry, 12_001, &Owner::Heartbeats, "s", 1);
     assert_eq!(
         visible_instances(&registry, "s"),
         [(1, true)],
@@ -399,7 +400,7 @@ fn in_flight_messages_do_not_restore_deregistered_instance() {
 #[test]
 fn tombstone_is_dropped_when_expired_and_acknowledged() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     registry.deregister(0, &service("s"), &endpoint_with_port(1));
     let tombstone = registry.newest_revision();
     registry.tick(95_000);
@@ -417,7 +418,7 @@ fn tombstone_is_dropped_when_expired_and_acknowledged() {
 fn timers_do_not_accumulate() {
     let mut registry = registry(LOCAL_ORIGIN);
     for now_ms in 0..1_000 {
-        register(&mut registry, now_ms, &Owner::Beats, "s", 1);
+        register(&mut registry, now_ms, &Owner::Heartbeats, "s", 1);
         registry.deregister(now_ms, &service("s"), &endpoint_with_port(1));
     }
     let mut taken = 0;
@@ -430,13 +431,13 @@ fn timers_do_not_accumulate() {
 #[test]
 fn nodes_converge_and_latest_operation_wins() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut a, 0, &Owner::Beats, "s", 1);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
     replicate_changes(1, &a, &mut b);
     assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     // The client now sends its heartbeats to the other node.
     b.heartbeat(2_000, &service("s"), &endpoint_with_port(1), None);
     replicate_changes(2_001, &b, &mut a);
-    // The record of the first node is hidden and expires there.
+    // The instance record of the first node is hidden and expires there.
     for now_ms in (0..40_000).step_by(100) {
         a.tick(now_ms);
         if now_ms % 5_000 == 0 {
@@ -449,7 +450,7 @@ fn nodes_converge_and_latest_operation_wins() {
         assert_eq!(visible_instances(&b, "s"), [(1, true)]);
     }
     assert_eq!(
-        a.own_digest().sums().iter().sum::<u64>(),
+        a.local_records_digest().bucket_checksums().iter().sum::<u64>(),
         0,
         "nothing of a's own is left"
     );
@@ -496,14 +497,14 @@ fn gap_is_rejected_and_bucket_sync_repairs_pruned_removals() {
         "a removal behind it was forgotten"
     );
     let differing = a
-        .own_digest()
-        .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().sums());
+        .local_records_digest()
+        .mismatched_buckets(b.origin_digest(LOCAL_ORIGIN).unwrap().bucket_checksums());
     assert_eq!(differing, [bucket_index(&service("s"))]);
     for bucket in differing {
         copy_bucket(2, &a, &mut b, bucket);
     }
     b.finish_full_sync(LOCAL_ORIGIN, a.newest_revision());
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN).unwrap(), a.own_digest());
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN).unwrap(), a.local_records_digest());
     assert_eq!(visible_instances(&b, "s"), [(1, true), (3, true)]);
     gap.origin = PEER_ORIGIN;
     assert_eq!(b.apply_batch(0, gap), Err(BatchRejected::Own));
@@ -517,7 +518,10 @@ fn live_connection_overrides_remote_tombstone() {
     b.deregister(2, &service("s"), &endpoint_with_port(1));
     replicate_changes(3, &b, &mut a);
     assert_eq!(visible_instances(&a, "s"), []);
-    assert!(a.take_events().contains(&RegistryEvent::Covered("c".into())));
+    assert!(
+        a.take_events()
+            .contains(&RegistryEvent::HiddenByTombstone("c".into()))
+    );
     a.reregister_hidden_instances(4, &Arc::from("c"));
     replicate_changes(5, &a, &mut b);
     assert_eq!(
@@ -527,28 +531,28 @@ fn live_connection_overrides_remote_tombstone() {
 }
 
 #[test]
-fn dropped_origin_leaves_no_state() {
+fn dropping_records_of_peer_leaves_no_state() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register(&mut a, 0, &connection("c"), "s", 1);
     register(&mut b, 0, &connection("d"), "s", 2);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
-    b.drop_origin(2, LOCAL_ORIGIN);
+    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, Revision(1), 1)]);
+    b.drop_records_of_origin(2, LOCAL_ORIGIN);
     assert_eq!(visible_instances(&b, "s"), [(2, true)]);
-    assert_eq!(b.origins().count(), 0);
+    assert_eq!(b.replicated_origins().count(), 0);
 }
 
 #[test]
 fn operator_overrides_take_precedence_over_clients() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register(&mut registry, 0, &Owner::Beats, "s", 1);
+    register(&mut registry, 0, &Owner::Heartbeats, "s", 1);
     let off = InstanceOverride {
         enabled: Some(false),
         ..InstanceOverride::default()
     };
     registry.set_override(1, &service("s"), &endpoint_with_port(1), Some(off));
     assert_eq!(visible_instances(&registry, "s"), []);
-    register(&mut registry, 2, &Owner::Beats, "s", 1);
+    register(&mut registry, 2, &Owner::Heartbeats, "s", 1);
     assert_eq!(
         visible_instances(&registry, "s"),
         [],
@@ -592,17 +596,17 @@ fn protection_threshold_reports_all_instances_healthy() {
         protect_threshold,
         ..ServiceMetadata::default()
     };
-    registry.set_service(1, &service("s"), Some(set(0.25)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.25)));
     let view = registry.view(&service("s"), &Filter::default()).unwrap();
     assert!(view.reach_protection && view.hosts.iter().all(|(_, seen)| seen.healthy));
-    registry.set_service(1, &service("s"), Some(set(0.2)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.2)));
     assert!(
         !registry
             .view(&service("s"), &Filter::default())
             .unwrap()
             .reach_protection
     );
-    registry.set_service(1, &service("s"), Some(set(0.0)));
+    registry.set_service_settings(1, &service("s"), Some(set(0.0)));
     let healthy_only = Filter {
         healthy_only: true,
         ..Filter::default()
@@ -621,19 +625,19 @@ fn service_accepts_one_instance_kind() {
         healthy: true,
     };
     registry.set_persistent_instance(0, &service("p"), &endpoint_with_port(1), Some(persistent));
-    let refused = registry.register(
+    let rejected = registry.register(
         1,
-        &Owner::Beats,
+        &Owner::Heartbeats,
         &service("p"),
         &endpoint_with_port(2),
         instance(1.0),
         true,
     );
-    assert_eq!(refused.unwrap_err().holds, Kind::Persistent);
+    assert_eq!(rejected.unwrap_err().holds, Kind::Persistent);
     assert_eq!(visible_instances(&registry, "p"), [(1, true)]);
     registry.set_persistent_instance(2, &service("p"), &endpoint_with_port(1), None);
     assert_eq!(registry.service_kind(&service("p")), None);
-    register(&mut registry, 3, &Owner::Beats, "p", 2);
+    register(&mut registry, 3, &Owner::Heartbeats, "p", 2);
     assert_eq!(registry.service_kind(&service("p")), Some(Kind::Ephemeral));
 }
 

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use crate::model::Endpoint;
 
 use super::service::{InstanceView, Service};
-use super::stamp::Stamp;
+use super::timestamp::Timestamp;
 
 /// Selects the instances that a reader requests.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
@@ -34,7 +34,7 @@ impl Filter {
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct View {
     /// Logical timestamp of the instance list, called `lastRefTime` in Nacos.
-    pub stamp: Stamp,
+    pub stamp: Timestamp,
     /// The instances, sorted by endpoint.
     pub hosts: Vec<(Endpoint, InstanceView)>,
     /// True if the protection threshold was reached and all instances are therefore shown as healthy.
@@ -69,16 +69,16 @@ impl Service {
 /// Filtering and rendering cost a hundred times as much, and can then be done without access to the registry.
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct ServiceSnapshot {
-    stamp: Stamp,
+    stamp: Timestamp,
     /// The instances, sorted by endpoint.
     hosts: Vec<(Endpoint, InstanceView)>,
     threshold: f64,
 }
 
 impl ServiceSnapshot {
-    /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to the
-    /// remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`). In contrast
-    /// to Nacos, a threshold of 0 never protects, so that a service whose instances are all unhealthy is shown as such.
+    /// Applies the filter of a reader: cluster, enabled, healthy. The protection threshold is then applied to
+    /// the remaining instances, in this order (Nacos 2.5 `ServiceUtil.selectInstancesWithHealthyProtection`).
+    /// In contrast to Nacos, a threshold of 0 disables the protection even if all instances are unhealthy.
     pub fn view(&self, filter: &Filter) -> View {
         let taken = self.hosts.iter();
         let taken = taken.filter(|(endpoint, seen)| filter.matches(endpoint, seen));
@@ -91,7 +91,7 @@ impl ServiceSnapshot {
     }
 
     /// Returns the additional memory used by this snapshot, in bytes.
-    pub fn bytes(&self) -> usize {
+    pub fn memory_bytes(&self) -> usize {
         size_of_val(&*self.hosts)
     }
 
@@ -102,7 +102,7 @@ impl ServiceSnapshot {
 }
 
 fn apply_protection_threshold(
-    stamp: Stamp,
+    stamp: Timestamp,
     threshold: f64,
     mut hosts: Vec<(Endpoint, InstanceView)>,
 ) -> View {
@@ -131,7 +131,7 @@ pub struct ServiceCounts {
     /// Number of healthy instances that receive traffic because they are not offline.
     pub serving: usize,
     /// Number of instances that were taken offline.
-    pub out: usize,
+    pub offline: usize,
     /// Number of clusters with an instance.
     pub clusters: usize,
 }
@@ -139,7 +139,7 @@ pub struct ServiceCounts {
 impl ServiceCounts {
     /// Returns the number of unhealthy instances that were not taken offline.
     pub fn unhealthy_online_count(&self) -> usize {
-        self.instances - self.serving - self.out
+        self.instances - self.serving - self.offline
     }
 }
 
@@ -151,7 +151,7 @@ impl Service {
             tally.instances += 1;
             tally.healthy += usize::from(seen.healthy);
             tally.serving += usize::from(seen.healthy && seen.instance.enabled);
-            tally.out += usize::from(!seen.instance.enabled);
+            tally.offline += usize::from(!seen.instance.enabled);
             if !clusters.contains(&endpoint.cluster) {
                 clusters.push(Arc::clone(&endpoint.cluster));
             }

@@ -7,8 +7,8 @@ use super::{Proposal, Rules};
 use crate::access::{ADMINISTRATOR_ROLE, Action, Directory, User};
 use crate::model::NamespaceId;
 
-/// Time after a login for which the roles of an external account stay valid for later checks, in milliseconds. Part of
-/// the log format.
+/// Time after a login for which the roles of an external account stay valid for later checks, in
+/// milliseconds. Part of the Raft log format.
 pub const EXTERNAL_ROLES_TTL_MS: i64 = 30 * 86_400_000;
 
 /// The required and received approvals of a proposal.
@@ -27,8 +27,8 @@ impl Approvals {
         Approvals { needed: given, given }
     }
 
-    /// Whether there are enough approvals.
-    pub fn are_enough(self) -> bool {
+    /// Whether the proposal has the required number of approvals.
+    pub fn meets_required_count(self) -> bool {
         self.given >= self.needed
     }
 }
@@ -50,8 +50,8 @@ impl ApprovalContext<'_> {
         self.has_ids.then(|| self.directory.account_id(name))
     }
 
-    /// Whether a name still belongs to the account that acted under it, which had this ID and existed at this log
-    /// index.
+    /// Whether `name` still refers to the same account: one that has the given ID and existed at the log
+    /// index `index`.
     fn is_same_account(self, name: &str, id: Option<u64>, index: u64) -> bool {
         let existed = self.directory.user(name).is_none_or(|user| user.created <= index);
         !self.has_ids || existed && id.is_none_or(|id| id == self.directory.account_id(name))
@@ -71,7 +71,7 @@ impl Proposal {
         };
         // Only accounts that are older than the proposal can approve it.
         let counts = |user: &&String| {
-            people.is_same_account(user, None, self.id) && self.is_still_permitted(user, people)
+            people.is_same_account(user, None, self.id) && self.user_may_still_publish(user, people)
         };
         let given = self.approvals.iter().filter(counts).count();
         Approvals {
@@ -80,8 +80,8 @@ impl Proposal {
         }
     }
 
-    /// Whether all editors are users. Otherwise one additional approval is required: a token or the local machine does
-    /// not identify the person behind it, who may be one of the approvers.
+    /// Whether all editors are users. Otherwise one additional approval is required: an API token or an
+    /// unauthenticated local request does not identify the person behind it, who may be one of the approvers.
     fn is_edited_only_by_users(&self, people: ApprovalContext<'_>) -> bool {
         self.editors.iter().all(|name| {
             people.directory.user(name).is_some()
@@ -95,24 +95,24 @@ impl Proposal {
     }
 
     /// Whether the user who scheduled the proposal may publish it.
-    pub fn scheduler_may_publish(&self, people: ApprovalContext<'_>) -> bool {
+    pub fn scheduling_user_may_publish(&self, people: ApprovalContext<'_>) -> bool {
         let guarded = self.schedule.as_ref().filter(|schedule| schedule.time.is_guarded);
         guarded.is_none_or(|schedule| {
             people.is_same_account(&schedule.user, schedule.account, self.revision)
-                && self.is_still_permitted(&schedule.user, people)
+                && self.user_may_still_publish(&schedule.user, people)
         })
     }
 
-    /// Whether a user or API token that acts now has write permission for everything that the proposal changes.
+    /// Whether the calling user or API token has write permission for everything that the proposal changes.
     pub fn has_publish_permission(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.is_permitted(name, people, |_| true)
+        self.user_may_publish(name, people, |_| true)
     }
 
-    /// The same permission check for a user who acted earlier. A user who approved or scheduled this revision was
-    /// logged in after it was created. Below feature level 4, neither the revision time nor each login was stored, so
-    /// such a revision has no time limit.
-    fn is_still_permitted(&self, name: &str, people: ApprovalContext<'_>) -> bool {
-        self.is_permitted(name, people, |login_ms| {
+    /// Whether an earlier approver or scheduling user still has permission to publish. A user who approved or
+    /// scheduled this revision was logged in after it was created. Below feature level 4, neither the
+    /// revision time nor each login was stored, so such a revision has no time limit.
+    fn user_may_still_publish(&self, name: &str, people: ApprovalContext<'_>) -> bool {
+        self.user_may_publish(name, people, |login_ms| {
             let seen_ms = login_ms.max(self.revised_ms);
             self.revised_ms == 0 || people.now_ms.saturating_sub(seen_ms) <= EXTERNAL_ROLES_TTL_MS
         })
@@ -120,10 +120,15 @@ impl Proposal {
 
     /// Returns whether a user may publish the proposal. `is_recent` returns whether the roles from an external login
     /// are still valid.
-    fn is_permitted(&self, name: &str, people: ApprovalContext<'_>, is_recent: impl Fn(i64) -> bool) -> bool {
+    fn user_may_publish(
+        &self,
+        name: &str,
+        people: ApprovalContext<'_>,
+        is_recent: impl Fn(i64) -> bool,
+    ) -> bool {
         let directory = people.directory;
         let is_old = |user: &User| {
-            user.company
+            user.external
                 .as_ref()
                 .is_some_and(|company| !is_recent(company.login_ms))
         };

@@ -1,7 +1,7 @@
 //! The in-memory index of all proposals, and their limits.
 //!
-//! The limits are part of the log format, as are those in `state.rs`. The per-author limits apply from feature
-//! level 4.
+//! The limits are part of the Raft log format, as are those in `state.rs`. The per-author limits apply from
+//! feature level 4.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,7 +19,8 @@ pub const RETAINED_BYTES_MAX: u64 = 256 << 20;
 /// Maximum size of the content that the finished proposals of one author retain, in bytes.
 pub const RETAINED_BYTES_PER_AUTHOR_MAX: u64 = 32 << 20;
 
-/// Name and account ID. The ID is 0 without an account, and for proposals from before feature level 4.
+/// Name and account ID of a proposal's author. The ID is 0 without an account, and for proposals from before
+/// feature level 4.
 type Author = (Arc<str>, u64);
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -35,7 +36,7 @@ struct ProposalSummary {
 pub struct ProposalIndex(BTreeMap<u64, ProposalSummary>);
 
 impl ProposalIndex {
-    /// Records the current state of a proposal.
+    /// Adds a proposal to the index, or updates its entry.
     pub fn record_proposal(&mut self, proposal: &Proposal) {
         let account = proposal.accounts.get(&proposal.author).copied();
         let known = ProposalSummary {
@@ -64,7 +65,7 @@ impl ProposalIndex {
     ///
     /// # Errors
     /// A limit is reached.
-    pub fn check_open_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
+    pub fn check_open_proposal_limit(&self, name: &str, account: Option<u64>) -> Result<(), ProposalError> {
         let open = self.counts_by_author(|known| known.is_open);
         let Some(account) = account else {
             let has_room = open.values().sum::<usize>() < OPEN_PROPOSALS_MAX;
@@ -82,9 +83,9 @@ impl ProposalIndex {
         has_room.then_some(()).ok_or(ProposalError::TooManyOpen)
     }
 
-    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that its author
-    /// can read the outcome. With `by_author`, the oldest proposal of the author with the most is chosen, so that no
-    /// author can evict those of others.
+    /// The finished proposal to evict, now that `newest` has finished. `newest` itself is retained, so that
+    /// its author can read the outcome. With `by_author`, the oldest proposal of the author with the most
+    /// finished proposals is chosen, so that no author can evict other authors' proposals.
     pub fn next_to_evict(&self, newest: u64, by_author: bool) -> Option<u64> {
         let others = || {
             self.0
@@ -96,10 +97,8 @@ impl ProposalIndex {
         }
         let counts = self.counts_by_author(|known| !known.is_open);
         let count = |known: &ProposalSummary| counts.get(&known.author).filter(|_| by_author).copied();
-        let most = others().map(|(_, known)| count(known)).max()?;
-        others()
-            .find(|(_, known)| count(known) == most)
-            .map(|(id, _)| *id)
+        let max = others().map(|(_, known)| count(known)).max()?;
+        others().find(|(_, known)| count(known) == max).map(|(id, _)| *id)
     }
 
     /// The next proposal whose content must be dropped, now that `newest` has finished. The content of `newest` is
@@ -155,10 +154,10 @@ mod tests {
             record_proposal(&mut open, id, "job", ProposalStatus::Open, 0);
             record_proposal(&mut ended, id, "job", ProposalStatus::Withdrawn, 0);
         }
-        assert_eq!(open.check_open_limit("ann", None), Err(ProposalError::TooMany));
-        assert_eq!(open.check_open_limit("ann", Some(7)), Ok(()));
+        assert_eq!(open.check_open_proposal_limit("ann", None), Err(ProposalError::TooMany));
+        assert_eq!(open.check_open_proposal_limit("ann", Some(7)), Ok(()));
         assert_eq!(
-            open.check_open_limit("job", Some(0)),
+            open.check_open_proposal_limit("job", Some(0)),
             Err(ProposalError::TooManyOwn)
         );
         for id in 1..=1_000 {
@@ -171,7 +170,7 @@ mod tests {
             );
         }
         assert_eq!(
-            open.check_open_limit("ann", Some(7)),
+            open.check_open_proposal_limit("ann", Some(7)),
             Err(ProposalError::TooManyOpen)
         );
         assert_eq!(ended.next_to_evict(1_000, false), Some(0));

@@ -74,8 +74,8 @@ struct SkillFileView {
 }
 
 impl ResourceView {
-    /// Builds the view of a resource for comparison with `other`. It includes the contents of the latest version, and
-    /// of the versions that differ from `other` in content or labels.
+    /// Builds the view of a prompt or skill for comparison with `other`. It includes the contents of the
+    /// latest version, and of the versions that differ from `other` in content or labels.
     ///
     /// # Errors
     /// Any error from `content`, which reads a version.
@@ -103,7 +103,7 @@ impl ResourceView {
             own.any(|(label, version)| other_labels.get(label) != Some(version))
                 || other.and_then(|other| other.version(&one.version)) != Some(*one)
         };
-        let latest = resource.latest();
+        let latest = resource.latest_version();
         let others = versions
             .iter()
             .rev()
@@ -140,7 +140,7 @@ impl ResourceView {
 impl Content {
     fn read(kind: Kind, stored: &[u8]) -> Content {
         let read = match kind {
-            Kind::Prompt => Prompt::read(stored)
+            Kind::Prompt => Prompt::from_json(stored)
                 .map(Content::Prompt)
                 .map_err(|error| error.to_string()),
             Kind::Skill => skill_file_views(stored).map(Content::Files),

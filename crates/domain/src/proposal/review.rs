@@ -13,14 +13,14 @@ use crate::syntax::{self, Format};
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct ProposalView {
-    /// The proposal.
+    /// The stored proposal, without its content.
     #[serde(flatten)]
     pub proposal: Proposal,
     /// Number of required approvals; for a finished proposal, the number received.
     pub needed: u32,
     /// Number of valid approvals. An approval by a user who may no longer publish the proposal does not count.
     pub given: u32,
-    /// Whether there are enough approvals.
+    /// Whether the proposal has the required number of approvals.
     pub is_approved: bool,
     /// Whether a config has changed since the proposal was created. It must then be revised before it can be published.
     pub is_outdated: bool,
@@ -38,8 +38,8 @@ pub enum Warning {
          than the proposal cannot approve it, so create a new proposal after adding a user. In an emergency, a user \
          with the role ROLE_EMERGENCY can make the change"
     )]
-    Nobody,
-    /// Like [`Warning::Nobody`], for a proposal that sets rules.
+    TooFewApprovers,
+    /// Like [`Warning::TooFewApprovers`], for a proposal that sets rules.
     #[error(
         "too few administrators can approve this proposal. Assign the role ROLE_ADMIN to another user, then propose it \
          again. An administrator with the role ROLE_EMERGENCY can relax the rule in an emergency"
@@ -50,13 +50,13 @@ pub enum Warning {
         "the permissions of an approver or the scheduling user expire before the scheduled time. API tokens expire; \
          SSO and LDAP roles last 30 days after login. Log in again to renew the roles, or schedule an earlier time"
     )]
-    RightsEnd,
+    PermissionsExpire,
     /// The proposal builds on the proposal with this ID.
     #[error(
         "proposal {0} is scheduled to change the same config earlier: this proposal is based on its content, and may \
-         fail if that one fails"
+         fail if the earlier proposal fails"
     )]
-    After(u64),
+    DependsOn(u64),
 }
 
 /// Proposed content, together with the currently published content.
@@ -72,7 +72,8 @@ pub struct ProposedContent {
     pub live: Option<String>,
     /// MD5 of the published content; empty if there is none.
     pub live_md5: String,
-    /// The base content, if it differs from the published content and is still in the history.
+    /// The content that the proposal is based on, if it differs from the published content and is still in
+    /// the history.
     pub base: Option<String>,
     /// The attributes that are published with the content.
     pub attributes: Option<ProposedAttributes>,
@@ -98,9 +99,9 @@ pub struct ProposedContent {
 #[derive(Clone, Debug, Serialize)]
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 pub struct EarlierScheduledChange {
-    /// ID of its proposal.
+    /// ID of the proposal that contains the earlier change.
     pub id: u64,
-    /// The content of that change; `None` for a removal.
+    /// The content of the earlier change; `None` for a removal.
     pub content: Option<String>,
 }
 

@@ -10,14 +10,14 @@ use crate::ai::resource::{Key, Kind};
 use crate::config::Pattern;
 use crate::model::{ConfigKey, NamespaceId};
 
-/// Maximum number of rules of a namespace.
+/// Maximum number of approval rules of a namespace.
 pub const RULES_MAX: usize = 100;
 
 /// Users with this role can change configs without approval, if the request gives a reason.
 pub const EMERGENCY_ROLE: &str = "ROLE_EMERGENCY";
 
-/// Groups that applications write to automatically, followed by the groups that represent prompts and skills. A rule
-/// applies to one of them only if it names the group explicitly.
+/// Groups that applications write to automatically, followed by the groups that represent prompts and skills.
+/// An approval rule applies to one of them only if it names the group explicitly.
 const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
     "mapping",
     "mcp-server-versions",
@@ -34,7 +34,7 @@ const EXPLICIT_ONLY_GROUPS: [&str; 9] = [
 pub const AI_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(1).1;
 
 /// The groups that applications write to. Configs in a group named `prompt` or `skill` are ordinary configs.
-const MACHINE_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
+const APPLICATION_WRITTEN_GROUPS: &[&str] = EXPLICIT_ONLY_GROUPS.split_at(7).0;
 
 /// Maximum number of names in each list of a [`RulesPreview`].
 const PREVIEW_NAMES_MAX: usize = 100;
@@ -50,12 +50,12 @@ const PREVIEW_NAMES_MAX: usize = 100;
 pub struct Rule {
     /// Group pattern, with `*` as a wildcard; empty for all groups.
     pub group_name: String,
-    /// Data ID pattern, with the same syntax.
+    /// Data ID pattern, with `*` as a wildcard; empty for all Data IDs.
     pub data_id: String,
     /// Number of approvals required from other users.
     pub approvals: u32,
-    /// Whether the rule also covers the prompts or skills that its group names. `state` sets this from feature level 4,
-    /// so an older rule covers only the configs of such a group.
+    /// Whether the approval rule also covers the prompts or skills if its group is `prompt` or `skill`.
+    /// `state` sets this from feature level 4, so an older rule covers only the configs of such a group.
     #[serde(skip_serializing_if = "is_default")]
     pub covers_resources: bool,
 }
@@ -65,11 +65,11 @@ pub struct Rule {
 #[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
 #[serde(rename_all = "camelCase")]
 pub struct RulesPreview {
-    /// For each rule, the first N users who could approve all changes that the rule covers.
+    /// For each rule, up to 100 users who could approve all changes that the rule covers.
     pub approvers: Vec<Vec<String>>,
-    /// The first N administrators. They approve changes that relax the rules.
+    /// Up to 100 administrators. They approve changes that relax the rules.
     pub administrators: Vec<String>,
-    /// Groups that no rule covers, because a rule must name them explicitly.
+    /// Groups that no approval rule covers, because a rule must name them explicitly.
     pub left_open: Vec<&'static str>,
     /// Warnings about rules for which there are too few approvers.
     pub warnings: Vec<String>,
@@ -95,11 +95,11 @@ impl RulesPreview {
             let [group, name] = [&rule.group_name, &rule.data_id]
                 .map(|text| if text.is_empty() { "*" } else { text.as_str() });
             let target = match rule.covers_resources {
-                true => Resource::ai(namespace, Some(name)),
+                true => Resource::for_ai_resource(namespace, Some(name)),
                 false => Resource {
                     group: Some(group),
                     name: Some(name),
-                    ..Resource::all(access::Kind::Config, namespace.as_str())
+                    ..Resource::all_in_namespace(access::Kind::Config, namespace.as_str())
                 },
             };
             let found =
@@ -145,7 +145,7 @@ impl RulesPreview {
 }
 
 impl Rule {
-    /// The stored form of the rule, which depends on whether feature level 4 is active.
+    /// The stored form of the approval rule, which depends on whether feature level 4 is active.
     #[must_use]
     pub fn to_stored_form(&self, has_checks: bool) -> Rule {
         Rule {
@@ -155,19 +155,19 @@ impl Rule {
     }
 
     fn matches_config(&self, key: &ConfigKey) -> bool {
-        let is_named = self.group_name == key.group() || !MACHINE_WRITTEN_GROUPS.contains(&key.group());
+        let is_named = self.group_name == key.group() || !APPLICATION_WRITTEN_GROUPS.contains(&key.group());
         is_named
             && Pattern::blur(&self.group_name).matches(key.group())
             && Pattern::blur(&self.data_id).matches(key.data_id())
     }
 }
 
-/// The rules of all namespaces that have any.
+/// The approval rules, by namespace.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Rules(BTreeMap<NamespaceId, Vec<Rule>>);
 
 impl Rules {
-    /// Replaces the rules of a namespace.
+    /// Replaces the approval rules of a namespace.
     pub fn set(&mut self, namespace: NamespaceId, rules: Vec<Rule>) {
         if rules.is_empty() {
             self.0.remove(&namespace);
@@ -181,7 +181,7 @@ impl Rules {
         self.0.values().flatten().any(|rule| rule.approvals > 0)
     }
 
-    /// The rules of a namespace.
+    /// The approval rules of a namespace.
     pub fn for_namespace(&self, namespace: &NamespaceId) -> &[Rule] {
         self.0.get(namespace).map_or(&[], Vec::as_slice)
     }
@@ -221,12 +221,12 @@ impl Rules {
     }
 
     /// Whether `wanted` is at least as strict as the current rules of a namespace.
-    pub fn is_replacement_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
+    pub fn are_new_rules_at_least_as_strict(&self, namespace: &NamespaceId, wanted: &[Rule]) -> bool {
         self.required_approvals_for_rule_change(namespace, wanted) == 0
     }
 
-    /// Number of approvals required to set these rules: that of the strictest current rule, unless they preserve all
-    /// current rules.
+    /// Number of approvals required to replace the rules: 0 if all current rules are preserved, otherwise as
+    /// many as the strictest current rule requires.
     pub(super) fn required_approvals_for_rule_change(&self, namespace: &NamespaceId, wanted: &[Rule]) -> u32 {
         let keeps = |rule: &Rule| {
             let mut same = wanted

@@ -1,5 +1,6 @@
 //! Applies a range of committed log entries.
 
+mod audit_target;
 mod batch;
 mod follow;
 mod lock;
@@ -7,7 +8,6 @@ mod namespace;
 mod naming;
 mod proposal;
 mod resource;
-mod subject;
 mod trim;
 
 use std::collections::HashMap;
@@ -18,25 +18,25 @@ use proposal::{
     record_credential_change,
 };
 use raft::{Configuration, ConfigurationError, Entry as LogEntry, EntryKind, Index, LogBase};
-use storage::{SecretHash, StorageError, Tables, TablesBatch};
+use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesBatch};
 pub(super) use trim::TrimCursor;
 
 use super::audit;
 use super::command::{Author, Command, CommandError, Envelope};
 use super::dedup::DedupResult;
 use super::digest::Digest;
-use super::digest_history::DigestPoint;
+use super::digest_history::DigestAtIndex;
 use super::event::Event;
-use super::heads::{self, HeadChange};
+use super::history_ranges::{self, HistoryRangeChange};
 use super::outcome::{InvalidCommand, Outcome};
-use super::rows::{self, HistoryHead, RowError};
-use super::{HISTORY_SURPLUS_MAX, OpenError, State};
+use super::row_codec::{self, HistoryRowRange, RowError};
+use super::{HISTORY_TRIM_PER_PUBLISH_MAX, OpenError, State};
 use crate::access::{Directory, DirectoryChange, DirectoryEdit as AccessEdit};
 use crate::config::batch::StoredConfigVersions;
-use crate::config::change::{self, ChangeIds, VersionsAfter, VersionsBefore};
+use crate::config::change::{self, ConfigAndHistoryIds, VersionsAfterChange, VersionsBeforeChange};
 use crate::config::{
-    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, Entry, GrayVersions, HistoryId, Operation,
-    Publish, Removal, Versions,
+    Authorship, ConfigChangeResult, ConfigHistoryRow, ConfigId, ConfigVersionMd5s, Entry, GrayVersions,
+    HistoryId, Operation, Publish, Removal,
 };
 use crate::follow::SyncTask;
 use crate::kinds::document::Documents;
@@ -53,7 +53,7 @@ pub(super) use crate::config::POSITION_BITS;
 /// Result of applying a range of log entries.
 #[derive(Clone, Debug, Default, PartialEq)]
 #[must_use]
-pub struct AppliedRange {
+pub struct AppliedEntries {
     /// The result of each command, in log order. Entries without a command have none.
     pub applied: Vec<AppliedCommand>,
     /// The events in log order. Readers can already see the changes that the events report.
@@ -116,7 +116,7 @@ pub enum ApplyError {
     #[error(transparent)]
     Reload(#[from] OpenError),
     /// The file of the snapshot to be installed no longer exists.
-    #[error("the snapshot at {last} is missing and cannot be installed")]
+    #[error("the snapshot at log index {last} is missing and cannot be installed")]
     SnapshotGone {
         /// Last log entry covered by the snapshot.
         last: Index,
@@ -131,26 +131,26 @@ struct PendingChanges {
     /// Used to look up earlier rows that are not kept in memory.
     tables: Tables,
     batch: TablesBatch,
-    /// Last entry included; `None` while there is none.
+    /// The last log entry whose changes are included; `None` before the first entry.
     point: Option<LogBase>,
-    configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
-    grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
-    heads: HashMap<ConfigKey, HeadChange, SecretHash>,
+    configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
+    grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
+    heads: HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
     namespaces: Option<Namespaces>,
     access: Option<Directory>,
-    /// The new sync task, if it has changed.
-    followed: Option<Option<Arc<SyncTask>>>,
+    /// The new registry sync task, if it has changed.
+    sync_task: Option<Option<Arc<SyncTask>>>,
     documents: Option<Documents>,
     naming: naming::RowCache,
     /// Digest of the state, including all changes made so far by the current range of log entries.
     digest: Digest,
     /// Whether proposals or approval rules have changed.
-    has_proposed: bool,
+    proposals_changed: bool,
     /// ID of the release that the current command belongs to; 0 for none.
     release: u64,
     /// The state digest after each log entry of the range.
-    points: Vec<DigestPoint>,
-    done: AppliedRange,
+    points: Vec<DigestAtIndex>,
+    done: AppliedEntries,
 }
 
 impl PendingChanges {
@@ -164,14 +164,14 @@ impl PendingChanges {
             heads: HashMap::default(),
             namespaces: None,
             access: None,
-            followed: None,
+            sync_task: None,
             documents: None,
             naming: naming::RowCache::default(),
             digest,
-            has_proposed: false,
+            proposals_changed: false,
             release: 0,
             points: Vec::new(),
-            done: AppliedRange::default(),
+            done: AppliedEntries::default(),
         }
     }
 
@@ -179,8 +179,8 @@ impl PendingChanges {
     fn reserve(&mut self, entries: &[LogEntry]) {
         let count = entries.len();
         let bytes: usize = entries.iter().map(LogEntry::size_bytes).sum();
-        // A publish writes the config, the head and a row of its history, and a row of the audit log. It often removes
-        // a row of the history. The new and the old content are usually of about the same size.
+        // A publish writes the config, its history range, a history row, and a row of the audit log. It often
+        // removes a row of the history. The new and the old content are usually of about the same size.
         self.batch.reserve(5 * count, 2 * bytes + 256 * count);
         self.configs.reserve(count);
         self.heads.reserve(count);
@@ -191,25 +191,26 @@ impl PendingChanges {
 }
 
 impl State {
-    /// Applies the next committed entries. Their effects and the new applied point are written to the tables in one
-    /// batch, and then become visible to readers. (Trimming the history or the audit log starts a new batch.)
+    /// Applies the next committed entries. Their effects and the new applied index are written to the tables
+    /// in one batch, and then become visible to readers. (Trimming the history or the audit log starts a new
+    /// batch.)
     ///
     /// # Errors
     /// See [`ApplyError`]. No part of the failed batch is stored or visible.
     ///
     /// # Panics
     /// When the entries do not continue the chain of checksums at the applied point.
-    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
+    pub fn apply(&mut self, entries: &[LogEntry]) -> Result<AppliedEntries, ApplyError> {
         if self.failed {
             return Err(ApplyError::Stopped);
         }
-        let applied = self.apply_range(entries);
+        let applied = self.apply_entry_range(entries);
         self.failed = applied.is_err();
         applied
     }
 
-    fn apply_range(&mut self, entries: &[LogEntry]) -> Result<AppliedRange, ApplyError> {
-        let mut done = AppliedRange::default();
+    fn apply_entry_range(&mut self, entries: &[LogEntry]) -> Result<AppliedEntries, ApplyError> {
+        let mut done = AppliedEntries::default();
         let mut pending = PendingChanges::new(&self.tables, self.digest);
         pending.reserve(entries);
         let mut last = self.applied;
@@ -240,7 +241,7 @@ impl State {
                 checksum: entry.checksum,
             };
             pending.point = Some(last);
-            pending.points.push(DigestPoint::new(last, pending.digest));
+            pending.points.push(DigestAtIndex::new(last, pending.digest));
         }
         self.commit(pending, &mut done)?;
         Ok(done)
@@ -255,9 +256,9 @@ impl State {
         let configuration = Configuration::decode(&entry.payload)
             .map_err(|source| ApplyError::UnknownConfiguration { index, source })?;
         pending.batch.put(
-            rows::MEMBERSHIP,
-            rows::SINGLETON_KEY,
-            rows::encode_membership(index, &configuration),
+            row_codec::MEMBERSHIP,
+            row_codec::SINGLETON_KEY,
+            row_codec::encode_membership(index, &configuration),
         );
         self.sessions.close_non_member_sessions(&configuration);
         pending.digest -= Digest::of_membership(self.membership.as_ref());
@@ -269,7 +270,7 @@ impl State {
     fn apply_command(
         &mut self,
         pending: &mut PendingChanges,
-        done: &mut AppliedRange,
+        done: &mut AppliedEntries,
         entry: &LogEntry,
     ) -> Result<(), ApplyError> {
         let index = entry.index();
@@ -313,8 +314,8 @@ impl State {
             DedupResult::Fresh => {}
         }
         let outcome = match envelope.command {
-            // Checked first, because a node that knows this command must reject it with the same outcome as a node that
-            // does not.
+            // Check the feature level first, so that nodes reject the command with the same outcome whether
+            // or not they can decode it.
             _ if envelope.level > self.level => Outcome::Refused(InvalidCommand::FeatureLevel),
             Ok(_)
                 if envelope
@@ -327,8 +328,8 @@ impl State {
                 let author = envelope.author;
                 let first = author.as_ref().and_then(|author| author.release);
                 pending.release = match first {
-                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.is_release() => 0,
-                    // A release can only start at an earlier entry.
+                    _ if !Feature::ReleaseIds.is_enabled_at_level(self.level) || !command.gets_release_id() => 0,
+                    // A release ID must be the index of an earlier log entry.
                     Some(first) if (1..index.0).contains(&first) => first,
                     _ => index.0,
                 };
@@ -362,8 +363,8 @@ impl State {
             .and_then(|author| Some((author, audit::describe_command(&command, self.level)?)));
         let record = match audited {
             Some((author, (action, target))) => {
-                let target = subject::audit_target(pending, &command)?.unwrap_or(target);
-                let mut record = audit::command_record(action, target, author.clone());
+                let target = audit_target::audit_target(pending, &command)?.unwrap_or(target);
+                let mut record = audit::command_audit_record(action, target, author.clone());
                 if approval == Approval::Emergency {
                     record.reason = emergency_reason(author);
                 }
@@ -374,7 +375,7 @@ impl State {
                     record.reason = format!("{}{NEW_ADMINISTRATOR_REASON}", audit::EMERGENCY_PREFIX);
                 }
                 if Feature::AuditSubjects.is_enabled_at_level(self.level) {
-                    subject::add_audit_detail(pending, &command, author, &mut record)?;
+                    audit_target::add_audit_detail(pending, &command, author, &mut record)?;
                 }
                 Some(record)
             }
@@ -435,8 +436,8 @@ impl State {
                 retained,
             } => self.trim_history(pending, before_ms, rows_max, retained),
             Command::RaiseFeatureLevel(level) => self.raise_feature_level(pending, level, index),
-            Command::Naming(command) => self.execute_naming(pending, command, index),
-            Command::Access(edit) => self.edit_access(pending, &edit, index),
+            Command::Naming(command) => self.execute_naming_command(pending, command, index),
+            Command::Access(edit) => self.apply_access_control_edit(pending, &edit, index),
             Command::Lock(edit) => Ok(Outcome::Lock(self.edit_lock(pending, *edit, index)?)),
             Command::Follow(edit) => self.apply_sync_edit(pending, *edit, index),
             Command::TrimAudit { before_ms, rows_max } => self.trim_audit(pending, before_ms, rows_max),
@@ -450,10 +451,10 @@ impl State {
         index: Index,
     ) -> Result<Outcome, ApplyError> {
         let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &publish.key);
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
+            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let mut edit = match change::publish(before, publish, allocate_ids(index, 0)) {
             Ok(edit) => edit,
@@ -465,9 +466,11 @@ impl State {
             Operation::Insert => Outcome::ConfigInserted(id),
             _ => Outcome::ConfigUpdated(id),
         };
-        if !publish.earlier.is_empty() && matches!((&edit.after, &formal), (VersionsAfter::Formal(_), None)) {
+        if !publish.imported_history.is_empty()
+            && matches!((&edit.after, &formal), (VersionsAfterChange::Formal(_), None))
+        {
             // IDs ascend within a history, so the row of this change comes last.
-            edit.history.id = allocate_ids(index, publish.earlier.len() as u64).history;
+            edit.history.id = allocate_ids(index, publish.imported_history.len() as u64).history;
             self.store_imported_history(pending, publish, index)?;
         }
         self.store_config_change(
@@ -488,11 +491,11 @@ impl State {
         publish: &Publish,
         index: Index,
     ) -> Result<(), ApplyError> {
-        let mut head = self.history_head(pending, &publish.key, None)?;
+        let mut head = self.history_row_range(pending, &publish.key, None)?;
         if !head.now.is_empty() {
             return Ok(());
         }
-        for (position, change) in publish.earlier.iter().enumerate() {
+        for (position, change) in publish.imported_history.iter().enumerate() {
             let row = change.to_history_row(&publish.key, allocate_ids(index, position as u64));
             let day = append_history(
                 &mut pending.batch,
@@ -516,10 +519,10 @@ impl State {
         position: u64,
     ) -> Result<bool, ApplyError> {
         let StoredConfigVersions { formal, grays } = self.current_config_versions(pending, &removal.key);
-        let before = VersionsBefore {
+        let before = VersionsBeforeChange {
             formal: formal.as_deref(),
             grays: &grays,
-            keeps_all: Feature::FullAttributes.is_enabled_at_level(self.level),
+            stores_all_attributes: Feature::FullAttributes.is_enabled_at_level(self.level),
         };
         let Some(edit) = change::remove(before, removal, allocate_ids(index, position)) else {
             return Ok(false);
@@ -552,7 +555,7 @@ impl State {
             }
             let removal = Removal {
                 key,
-                variant: None,
+                gray_name: None,
                 authorship: authorship.clone(),
             };
             count += u32::from(self.remove_config(pending, &removal, index, position as u64)?);
@@ -598,7 +601,7 @@ impl State {
     ) -> Result<(), ApplyError> {
         edit.history.release = pending.release;
         let key = edit.history.key.clone();
-        let mut head = self.history_head(pending, &key, formal.as_deref())?;
+        let mut head = self.history_row_range(pending, &key, formal.as_deref())?;
         let day = append_history(&mut pending.batch, &mut head.now, &edit.history, true, authorship);
         self.trim_from.rewind_to_day(day);
         if audit::is_config_change_audited(&edit, formal.as_deref(), &grays, self.level) {
@@ -607,42 +610,42 @@ impl State {
             self.append_audit_row(pending, record);
         }
         pending.heads.insert(key.clone(), head);
-        pending.digest -= replaced_digest(&edit.after, formal.as_deref(), &grays);
+        pending.digest -= replaced_version_digest(&edit.after, formal.as_deref(), &grays);
         let formal = formal.map(|entry| entry.md5);
-        let before = Versions { formal, grays };
+        let before = ConfigVersionMd5s { formal, grays };
         let mut after = before.clone();
         match edit.after {
-            VersionsAfter::Formal(detail) => {
+            VersionsAfterChange::Formal(detail) => {
                 after.formal = Some(detail.entry.md5);
                 pending.digest += Digest::of_config(&detail.entry);
-                let row = rows::encode_config(&detail);
-                rows::put(&mut pending.batch, rows::CONFIGS, key.as_bytes(), &row);
+                let row = row_codec::encode_config(&detail);
+                row_codec::put(&mut pending.batch, row_codec::CONFIGS, key.as_bytes(), &row);
                 pending.configs.insert(key.clone(), Some(Arc::new(detail.entry)));
             }
-            VersionsAfter::NoFormal => {
+            VersionsAfterChange::NoFormal => {
                 after.formal = None;
-                pending.batch.delete(rows::CONFIGS, key.as_bytes());
+                pending.batch.delete(row_codec::CONFIGS, key.as_bytes());
                 pending.configs.insert(key.clone(), None);
             }
-            VersionsAfter::Gray(variant, all) => {
+            VersionsAfterChange::Gray(variant, all) => {
                 pending.digest += Digest::of_gray_version(&variant);
                 pending.batch.put(
-                    rows::GRAY_VERSIONS,
-                    &rows::gray_key(&key, &variant.name),
-                    rows::encode_gray_version(&variant),
+                    row_codec::GRAY_VERSIONS,
+                    &row_codec::gray_key(&key, &variant.name),
+                    row_codec::encode_gray_version(&variant),
                 );
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
-            VersionsAfter::NoGray(name, all) => {
+            VersionsAfterChange::NoGray(name, all) => {
                 pending
                     .batch
-                    .delete(rows::GRAY_VERSIONS, &rows::gray_key(&key, &name));
+                    .delete(row_codec::GRAY_VERSIONS, &row_codec::gray_key(&key, &name));
                 after.grays = all.clone();
                 pending.grays.insert(key.clone(), all);
             }
         }
-        if edit.noticeable {
+        if edit.affects_clients {
             pending.done.events.push(Event::ConfigChanged {
                 key,
                 index,
@@ -653,27 +656,31 @@ impl State {
         Ok(())
     }
 
-    /// Returns the head of a config's history, including changes made by the log entries being applied. `formal` is the
-    /// current stable version of the config.
-    fn history_head(
+    /// Returns the row range of a config's history, including changes made by the log entries being applied.
+    /// `formal` is the current stable version of the config.
+    fn history_row_range(
         &self,
         pending: &PendingChanges,
         key: &ConfigKey,
         formal: Option<&Entry>,
-    ) -> Result<HeadChange, ApplyError> {
+    ) -> Result<HistoryRangeChange, ApplyError> {
         if let Some(head) = pending.heads.get(key) {
             return Ok(*head);
         }
         let kept = match formal {
-            Some(entry) => heads::unpack(entry.history),
+            Some(entry) => history_ranges::unpack(entry.history),
             None if self.orphans.may_contain(key) => None,
-            None => Some(HistoryHead::default()),
+            None => Some(HistoryRowRange::default()),
         };
         let head = match kept {
             Some(head) => head,
-            None => heads::look_up_head(&self.tables, key, super::is_sole_voter(self.membership.as_ref()))?,
+            None => history_ranges::look_up_history_range(
+                &self.tables,
+                key,
+                super::is_sole_voter(self.membership.as_ref()),
+            )?,
         };
-        Ok(HeadChange::new(head, formal.is_some()))
+        Ok(HistoryRangeChange::new(head, formal.is_some()))
     }
 
     fn access_revision(&self, pending: &PendingChanges) -> u64 {
@@ -683,7 +690,7 @@ impl State {
             .map_or_else(|| self.reader.access_revision(), Directory::revision)
     }
 
-    fn edit_access(
+    fn apply_access_control_edit(
         &self,
         pending: &mut PendingChanges,
         edit: &AccessEdit,
@@ -697,7 +704,7 @@ impl State {
                     changes.push(DirectoryChange::Revision(index.0));
                 }
                 for change in changes {
-                    let (table, key, row) = rows::access::encode_change(&change);
+                    let (table, key, row) = row_codec::access::encode_change(&change);
                     pending.write(table, key, row)?;
                     access.apply_change(change);
                 }
@@ -707,7 +714,7 @@ impl State {
                 pending.done.events.push(Event::AccessChanged { index });
                 Outcome::AccessDone
             }
-            Err(refusal) => Outcome::AccessRefused(refusal),
+            Err(rejection) => Outcome::AccessRefused(rejection),
         };
         pending.access = Some(access);
         Ok(outcome)
@@ -728,15 +735,15 @@ impl State {
             });
         }
         if level > self.level {
-            pending.digest -= Digest::of_level(self.level);
-            pending.digest += Digest::of_level(level);
+            pending.digest -= Digest::of_feature_level(self.level);
+            pending.digest += Digest::of_feature_level(level);
             self.level = level;
             let restored_ms =
-                rows::read_restored_ms(self.tables.get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?)?;
+                row_codec::read_restore_time_ms(self.tables.get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?)?;
             pending.batch.put(
-                rows::FEATURE_LEVEL,
-                rows::SINGLETON_KEY,
-                rows::encode_feature_level(level, restored_ms),
+                row_codec::FEATURE_LEVEL,
+                row_codec::SINGLETON_KEY,
+                row_codec::encode_feature_level(level, restored_ms),
             );
             pending
                 .done
@@ -747,7 +754,7 @@ impl State {
     }
 
     /// Writes the pending changes, then makes them visible to readers.
-    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedRange) -> Result<(), ApplyError> {
+    fn commit(&mut self, pending: PendingChanges, done: &mut AppliedEntries) -> Result<(), ApplyError> {
         let PendingChanges {
             tables: _,
             mut batch,
@@ -757,64 +764,64 @@ impl State {
             heads,
             namespaces,
             access,
-            followed,
+            sync_task,
             documents,
             naming: _,
             digest,
-            has_proposed,
+            proposals_changed,
             release: _,
             points,
             done: part,
         } = pending;
         let Some(point) = point else { return Ok(()) };
-        for (key, HeadChange { now, .. }) in &heads {
+        for (key, HistoryRangeChange { now, .. }) in &heads {
             if now.is_empty() {
-                batch.delete(rows::HISTORY_HEADS, key.as_bytes());
+                batch.delete(row_codec::HISTORY_RANGES, key.as_bytes());
             } else {
-                rows::put(
+                row_codec::put(
                     &mut batch,
-                    rows::HISTORY_HEADS,
+                    row_codec::HISTORY_RANGES,
                     key.as_bytes(),
-                    &rows::encode_history_head(*now),
+                    &row_codec::encode_history_row_range(*now),
                 );
             }
         }
         self.write_sessions(&mut batch);
-        self.audit.store(&mut batch);
+        self.audit.store_row_range(&mut batch);
         batch.commit(point)?;
         self.applied = point;
-        self.update_cached_heads(&heads, &mut configs);
+        self.update_cached_history_ranges(&heads, &mut configs);
         self.digest = digest;
-        self.reader.record_digest_points(points);
-        if let Some(followed) = followed {
-            self.reader.set_sync_task(followed);
+        self.reader.record_digests(points);
+        if let Some(sync_task) = sync_task {
+            self.reader.set_sync_task(sync_task);
         }
         if let Some(documents) = documents {
             self.reader.set_documents(documents);
         }
-        if has_proposed {
+        if proposals_changed {
             self.reader.set_rules_and_proposals(&self.rules, &self.proposals);
         }
         self.reader
             .publish_changes(configs, grays, namespaces, access, point.id.index, self.level);
         done.applied.extend(part.applied);
         done.events.extend(part.events);
-        if has_proposed {
+        if proposals_changed {
             let index = point.id.index;
             done.events.push(Event::ProposalsChanged { index });
         }
         Ok(())
     }
 
-    /// Updates the in-memory heads of changed histories. A head is stored with the stable version of its config, if
-    /// there is one.
-    fn update_cached_heads(
+    /// Updates the cached row ranges of changed config histories. A range is cached with the stable version
+    /// of its config, if there is one.
+    fn update_cached_history_ranges(
         &mut self,
-        heads: &HashMap<ConfigKey, HeadChange, SecretHash>,
-        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
+        heads: &HashMap<ConfigKey, HistoryRangeChange, RandomSeedHashBuilder>,
+        configs: &mut HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
     ) {
         for (key, change) in heads {
-            let mark = heads::pack(change.now);
+            let mark = history_ranges::pack(change.now);
             let formal = if let Some(changed) = configs.get_mut(key) {
                 changed.as_mut()
             } else if let Some(entry) = self.reader.get(key) {
@@ -832,13 +839,13 @@ impl State {
     }
 
     fn write_sessions(&mut self, batch: &mut TablesBatch) {
-        let changes = self.sessions.take_changes();
+        let changes = self.sessions.take_dirty_rows();
         for node in changes.sessions {
             if let Some(session) = self.sessions.get(node) {
                 batch.put(
-                    rows::SESSIONS,
-                    &rows::session_key(node),
-                    rows::encode_session(session),
+                    row_codec::SESSIONS,
+                    &row_codec::session_key(node),
+                    row_codec::encode_session(session),
                 );
             }
         }
@@ -846,21 +853,21 @@ impl State {
             let outcomes = self
                 .sessions
                 .get(node)
-                .and_then(|session| rows::encode_outcome_block(session.block_outcomes(block)));
+                .and_then(|session| row_codec::encode_outcome_block(session.outcomes_in_block(block)));
             match outcomes {
-                Some(row) => rows::put(
+                Some(row) => row_codec::put(
                     batch,
-                    rows::OPERATION_OUTCOMES,
-                    &rows::outcome_block_key(node, block),
+                    row_codec::OPERATION_OUTCOMES,
+                    &row_codec::outcome_block_key(node, block),
                     &row,
                 ),
-                None => batch.delete(rows::OPERATION_OUTCOMES, &rows::outcome_block_key(node, block)),
+                None => batch.delete(row_codec::OPERATION_OUTCOMES, &row_codec::outcome_block_key(node, block)),
             }
         }
     }
 }
 
-impl HistoryHead {
+impl HistoryRowRange {
     pub(super) fn len(self) -> u64 {
         self.next - self.oldest
     }
@@ -869,11 +876,12 @@ impl HistoryHead {
         self.oldest == self.next
     }
 
-    /// Normalizes the head of an empty history, which has no head row, so its numbering restarts. The in-memory head
-    /// must be reset immediately. Otherwise the next number would depend on batch boundaries, and nodes would diverge.
-    fn normalized(self) -> HistoryHead {
+    /// Resets the row range of an empty config history, which is not stored, so that its numbering restarts.
+    /// The cached range must be reset immediately. Otherwise the next sequence number would depend on batch
+    /// boundaries, and nodes would diverge.
+    fn reset_if_empty(self) -> HistoryRowRange {
         if self.is_empty() {
-            HistoryHead::default()
+            HistoryRowRange::default()
         } else {
             self
         }
@@ -884,7 +892,7 @@ impl HistoryHead {
 /// from another registry. Returns the day of the row.
 fn append_history(
     batch: &mut TablesBatch,
-    head: &mut HistoryHead,
+    head: &mut HistoryRowRange,
     row: &ConfigHistoryRow,
     is_own: bool,
     authorship: &Authorship,
@@ -898,70 +906,70 @@ fn append_history(
     } else {
         epoch_day(written_ms).max(head.day)
     };
-    let history_key = rows::history_key(key, head.next);
-    rows::put(
+    let history_key = row_codec::history_key(key, head.next);
+    row_codec::put(
         batch,
-        rows::HISTORY,
+        row_codec::HISTORY,
         &history_key,
-        &rows::encode_history_row(row, day, is_own),
+        &row_codec::encode_history_row(row, day, is_own),
     );
     if day != head.day || head.is_empty() {
-        batch.put(rows::HISTORY_DAYS, &rows::day_key(day, key), []);
+        batch.put(row_codec::HISTORY_DAYS, &row_codec::history_day_key(day, key), []);
     }
     head.day = day;
     head.next += 1;
-    for _ in 0..HISTORY_SURPLUS_MAX {
+    for _ in 0..HISTORY_TRIM_PER_PUBLISH_MAX {
         if head.len() <= u64::from(authorship.history_max) {
             break;
         }
-        batch.delete(rows::HISTORY, &rows::history_key(key, head.oldest));
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(key, head.oldest));
         head.oldest += 1;
     }
-    *head = head.normalized();
+    *head = head.reset_if_empty();
     day
 }
 
-/// Returns the lowest ID that the log entry at `index` can allocate.
-pub fn first_id(index: Index) -> u64 {
+/// Returns the lowest config or history ID that the log entry at `index` can allocate.
+pub fn first_id_for_log_index(index: Index) -> u64 {
     index.0 << POSITION_BITS
 }
 
-pub(super) fn allocate_ids(index: Index, position: u64) -> ChangeIds {
+pub(super) fn allocate_ids(index: Index, position: u64) -> ConfigAndHistoryIds {
     assert!(
         index.0 < 1 << (u64::BITS - POSITION_BITS),
         "the log index is too large for ID generation"
     );
     assert!(
         position < 1 << POSITION_BITS,
-        "too many IDs generated by one entry"
+        "one log entry allocated too many config or history IDs"
     );
-    let number = first_id(index) | position;
-    ChangeIds {
+    let number = first_id_for_log_index(index) | position;
+    ConfigAndHistoryIds {
         config: ConfigId(number),
         history: HistoryId(number),
     }
 }
 
 /// Returns the MD5s of the affected version before and after a change.
-fn changed_md5s(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
+fn changed_md5s(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> audit::Md5Change {
     let gray = |name| grays.by_name(name).map(|gray| gray.md5);
     let formal = formal.map(|entry| entry.md5);
     let (old, new) = match after {
-        VersionsAfter::Formal(detail) => (formal, Some(detail.entry.md5)),
-        VersionsAfter::NoFormal => (formal, None),
-        VersionsAfter::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
-        VersionsAfter::NoGray(name, _) => (gray(name), None),
+        VersionsAfterChange::Formal(detail) => (formal, Some(detail.entry.md5)),
+        VersionsAfterChange::NoFormal => (formal, None),
+        VersionsAfterChange::Gray(variant, _) => (gray(&variant.name), Some(variant.md5)),
+        VersionsAfterChange::NoGray(name, _) => (gray(name), None),
     };
     audit::Md5Change { old, new }
 }
 
 /// Digest of the version that a change replaces or removes; zero if there was none.
-fn replaced_digest(after: &VersionsAfter, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
+fn replaced_version_digest(after: &VersionsAfterChange, formal: Option<&Entry>, grays: &GrayVersions) -> Digest {
     let gray = |name| grays.by_name(name).map(|gray| Digest::of_gray_version(gray));
     let before = match after {
-        VersionsAfter::Formal(_) | VersionsAfter::NoFormal => formal.map(Digest::of_config),
-        VersionsAfter::Gray(variant, _) => gray(&variant.name),
-        VersionsAfter::NoGray(name, _) => gray(name),
+        VersionsAfterChange::Formal(_) | VersionsAfterChange::NoFormal => formal.map(Digest::of_config),
+        VersionsAfterChange::Gray(variant, _) => gray(&variant.name),
+        VersionsAfterChange::NoGray(name, _) => gray(name),
     };
     before.unwrap_or_default()
 }

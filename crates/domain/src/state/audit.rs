@@ -8,11 +8,11 @@ use storage::TablesBatch;
 
 use super::command::{Author, Command, NamingCommand};
 use super::outcome::Outcome;
-use super::rows;
+use super::row_codec;
 use crate::access::{DirectoryEdit, Kind, Resource};
 use crate::ai::change::VersionChange;
 use crate::ai::resource::AiResourceWrite;
-use crate::config::change::VersionsAfter;
+use crate::config::change::VersionsAfterChange;
 use crate::config::{
     ConfigChangeResult as ConfigEdit, ConfigHistoryRow, Entry, GrayVersions, Operation, VersionSelector,
 };
@@ -23,7 +23,7 @@ use crate::naming::{MetadataPatch, OverridePatch};
 use crate::proposal::Edit as ProposalEdit;
 use crate::state::Feature;
 
-/// Maximum number of rows kept. Part of the log format, as are the limits in `state.rs`.
+/// Maximum number of audit rows kept. Part of the Raft log format, as are the limits in `state.rs`.
 pub const ROWS_MAX: u64 = 1_000_000;
 
 /// Prefix of the reason for an emergency change.
@@ -32,7 +32,7 @@ pub(super) const EMERGENCY_PREFIX: &str = "emergency: ";
 /// Maximum length of a switch's value in an audit row.
 const VALUE_BYTES_MAX: usize = 256;
 
-/// One row: who changed what.
+/// An audit log entry: who changed which object, and when.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Record {
     /// Time of the change on the node that received the request, as Unix time in milliseconds.
@@ -63,7 +63,7 @@ pub struct Record {
 }
 
 impl Record {
-    /// The detail of a row that records a new webhook.
+    /// The detail of an audit row that records a new webhook.
     pub const WEBHOOK_ADDED_DETAIL: &str = "added";
 
     /// Returns the change to a version of a prompt or a skill, if exactly one version changed.
@@ -76,22 +76,23 @@ impl Record {
         self.reason.strip_prefix(EMERGENCY_PREFIX)
     }
 
-    /// Parses the proposal number that follows the first config in a target. Also returns the text after the number.
-    pub fn parse_proposal_number(target: &str) -> Option<(u64, &str)> {
+    /// Parses the proposal ID that follows the first config name in an audit target. Also returns the text
+    /// after the ID.
+    pub fn parse_proposal_id(target: &str) -> Option<(u64, &str)> {
         let (_, behind) = target.rsplit_once(" proposal ")?;
         let (number, rest) = behind.split_at(behind.find(' ').unwrap_or(behind.len()));
         Some((number.parse().ok()?, rest))
     }
 }
 
-/// Range of existing rows: exactly those numbered `oldest..next`.
+/// The range of existing audit rows, numbered `oldest..next`.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct AuditRowRange {
     pub(super) oldest: u64,
     pub(super) next: u64,
 }
 
-/// The current range of rows, and the range last written to the tables.
+/// The current range of audit rows, and the range last written to the tables.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AuditLogState {
     head: AuditRowRange,
@@ -103,18 +104,18 @@ impl AuditLogState {
         AuditLogState { head: stored, stored }
     }
 
-    pub(super) fn head(&self) -> AuditRowRange {
+    pub(super) fn row_range(&self) -> AuditRowRange {
         self.head
     }
 
     /// Adds the newest row and removes the oldest ones beyond [`ROWS_MAX`].
     pub(super) fn append(&mut self, batch: &mut TablesBatch, record: Record) {
-        let key = rows::audit::key(self.head.next);
-        rows::put(
+        let key = row_codec::audit::key(self.head.next);
+        row_codec::put(
             batch,
-            rows::audit::AUDIT,
+            row_codec::audit::AUDIT,
             &key,
-            &rows::audit::encode_record(record),
+            &row_codec::audit::encode_record(record),
         );
         self.head.next += 1;
         while self.head.next - self.head.oldest > ROWS_MAX {
@@ -123,17 +124,17 @@ impl AuditLogState {
     }
 
     pub(super) fn remove_oldest(&mut self, batch: &mut TablesBatch) {
-        batch.delete(rows::audit::AUDIT, &rows::audit::key(self.head.oldest));
+        batch.delete(row_codec::audit::AUDIT, &row_codec::audit::key(self.head.oldest));
         self.head.oldest += 1;
     }
 
-    /// Writes the range of rows to the tables if it has changed since the last call.
-    pub(super) fn store(&mut self, batch: &mut TablesBatch) {
+    /// Writes the range of audit rows to the tables if it has changed since the last call.
+    pub(super) fn store_row_range(&mut self, batch: &mut TablesBatch) {
         if self.head != self.stored {
             batch.put(
-                rows::audit::HEAD,
-                rows::SINGLETON_KEY,
-                rows::audit::encode_head(self.head),
+                row_codec::audit::HEAD,
+                row_codec::SINGLETON_KEY,
+                row_codec::audit::encode_row_range(self.head),
             );
             self.stored = self.head;
         }
@@ -147,27 +148,26 @@ pub(super) struct Md5Change {
     pub(super) new: Option<Md5>,
 }
 
-/// Whether a config change is audited. Since level 4, a no-op publish is not, because a client that repeats it would
-/// evict all other rows. `formal` and `grays` are the versions before the change.
+/// Whether a config change is audited. Since feature level 4, a no-op publish is not, because a client that
+/// repeats it would evict all other rows. `formal` and `grays` are the versions before the change.
 pub(super) fn is_config_change_audited(
     edit: &ConfigEdit,
     formal: Option<&Entry>,
     grays: &GrayVersions,
     level: u32,
 ) -> bool {
-    if !Feature::AuditSubjects.is_enabled_at_level(level) || edit.noticeable {
+    if !Feature::AuditSubjects.is_enabled_at_level(level) || edit.affects_clients {
         return Feature::AuditLog.is_enabled_at_level(level);
     }
     match &edit.after {
-        VersionsAfter::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
-        VersionsAfter::Gray(new, _) => grays
+        VersionsAfterChange::Formal(new) => formal.is_none_or(|old| old.attributes != new.entry.attributes),
+        VersionsAfterChange::Gray(new, _) => grays
             .by_name(&new.name)
             .is_none_or(|old| old.attributes != new.attributes),
-        VersionsAfter::NoFormal | VersionsAfter::NoGray(..) => true,
+        VersionsAfterChange::NoFormal | VersionsAfterChange::NoGray(..) => true,
     }
 }
 
-/// Builds the row for a config change.
 pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, level: u32) -> Record {
     let has_all = Feature::AuditReasons.is_enabled_at_level(level);
     let md5s = if has_all { md5s } else { Md5Change::default() };
@@ -176,7 +176,7 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
         Operation::Delete => Action::ConfigRemove,
     };
     let mut target = Resource::config(&change.key).to_match_string();
-    if let VersionSelector::Gray { name, .. } = &change.variant {
+    if let VersionSelector::Gray { name, .. } = &change.version {
         target.extend([" variant ", name]);
     }
     Record {
@@ -196,8 +196,9 @@ pub(super) fn config_change_record(change: &ConfigHistoryRow, md5s: Md5Change, l
     }
 }
 
-/// The row for any other command, from the action and target given by [`describe_command`] and the author.
-pub(super) fn command_record(action: Action, target: String, author: Author) -> Record {
+/// Builds the audit row for a command that changes no config, from the action and target given by
+/// [`describe_command`] and the author.
+pub(super) fn command_audit_record(action: Action, target: String, author: Author) -> Record {
     Record {
         at_ms: author.now_ms,
         user: author.user,
@@ -223,7 +224,7 @@ pub(super) fn outcome_changed_state(outcome: Outcome) -> bool {
 
 /// Returns the action and target for the audit row of a command. They never contain config content, passwords or
 /// tokens. `None` if the row is built elsewhere (configs), or if the command is not an administrative change. `level`
-/// is the feature level of the cluster, because all nodes must build the same row. `apply/subject.rs` supplies targets
+/// is the feature level of the cluster, because all nodes must build the same row. `apply/audit_target.rs` supplies targets
 /// that only the state knows.
 pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action, String)> {
     Some(match command {
@@ -255,7 +256,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
             };
             let changes = match level {
                 level if Feature::AuditReasons.is_enabled_at_level(level) => {
-                    format!(" ({})", describe_patch(patch))
+                    format!(" ({})", describe_instance_patch(patch))
                 }
                 _ => String::new(),
             };
@@ -292,7 +293,7 @@ pub(super) fn describe_command(command: &Command, level: u32) -> Option<(Action,
 
 fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, String)> {
     if let Some(number) = name.strip_prefix(document::CLIENT_LIMIT_PREFIX) {
-        return Some(match limit_name(name, value) {
+        return Some(match describe_client_limit(name, value) {
             Some(named) => (Action::LimitAdd, named),
             None => (Action::LimitRemove, number.to_owned()),
         });
@@ -307,7 +308,7 @@ fn describe_switch(name: &str, value: &str, level: u32) -> Option<(Action, Strin
         };
         return Some((Action::SwitchSet, format!("{name}={value}")));
     }
-    // Other names are delivery positions, which the server writes itself.
+    // The other webhook keys store delivery positions, which the server writes itself.
     let (entry, number) = name.split_once(':')?;
     let action = if value.is_empty() {
         Action::WebhookRemove
@@ -324,8 +325,8 @@ pub(super) fn webhook_name(value: &str) -> Option<String> {
     Some(hook.get("name")?.as_str()?.to_owned())
 }
 
-/// Formats the number and the thresholds of a stored limit.
-pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
+/// Formats the ID and the thresholds of a stored limit.
+pub(super) fn describe_client_limit(name: &str, value: &str) -> Option<String> {
     let limit: crate::overload::Limit = serde_json::from_str(value).ok()?;
     Some(format!(
         "{} ({limit})",
@@ -334,12 +335,12 @@ pub(super) fn limit_name(name: &str, value: &str) -> Option<String> {
 }
 
 /// Describes an operator's change to instances, such as taking them offline.
-fn describe_patch(patch: &OverridePatch) -> String {
+fn describe_instance_patch(patch: &OverridePatch) -> String {
     let OverridePatch {
         weight,
         enabled,
         until_ms,
-        over_ms: _,
+        if_expired_by_ms: _,
         metadata,
     } = patch;
     let until = until_ms.map(|until_ms| format!(" until {} UTC", format_date_time(until_ms)));
@@ -363,14 +364,14 @@ fn describe_resource(put: &AiResourceWrite) -> (Action, String) {
     };
     let resource = Resource {
         name: Some(&put.key.name),
-        ..Resource::all(Kind::Ai, put.key.namespace.as_str())
+        ..Resource::all_in_namespace(Kind::Ai, put.key.namespace.as_str())
     };
     (action, resource.to_string())
 }
 
 fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
     let (action, id) = match edit {
-        // The proposal number is assigned during apply.
+        // The proposal ID is assigned during apply.
         ProposalEdit::Open { .. } => return Some((Action::ProposalOpen, String::new())),
         ProposalEdit::SetRules(wanted) => return Some((Action::ApprovalsSet, wanted.namespace_id.clone())),
         ProposalEdit::Comment { .. } | ProposalEdit::DropTexts { .. } => return None,
@@ -388,11 +389,13 @@ fn describe_proposal(edit: &ProposalEdit) -> Option<(Action, String)> {
 fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
     let action = match edit {
         FollowEdit::Begin(task) => return Some((Action::FollowBegin, task.address())),
-        FollowEdit::Turn(SyncPhase::Running) => Action::FollowResume,
-        FollowEdit::Turn(SyncPhase::Paused) => Action::FollowPause,
-        FollowEdit::Turn(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
+        FollowEdit::SetPhase(SyncPhase::Running) => Action::FollowResume,
+        FollowEdit::SetPhase(SyncPhase::Paused) => Action::FollowPause,
+        FollowEdit::SetPhase(SyncPhase::Ending | SyncPhase::Dropping) => Action::FollowFinish,
         FollowEdit::Confirm => Action::FollowConfirm,
-        FollowEdit::Note(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => return None,
+        FollowEdit::PutRecords(_) | FollowEdit::Copy(_) | FollowEdit::Report(_) | FollowEdit::End => {
+            return None;
+        }
     };
     Some((action, String::new()))
 }
@@ -400,7 +403,7 @@ fn describe_sync_edit(edit: &FollowEdit) -> Option<(Action, String)> {
 fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, String)> {
     let joined = |parts: &[&str]| parts.join(" ");
     Some(match edit {
-        DirectoryEdit::Begin { user, .. } => {
+        DirectoryEdit::CreateFirstAdmin { user, .. } => {
             (Action::UserCreate, joined(&[user, "(the first administrator)"]))
         }
         DirectoryEdit::CreateUser { user, .. } => (Action::UserCreate, user.to_string()),
@@ -436,8 +439,8 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         DirectoryEdit::RequireLogins(required) => (Action::LoginsRequire, required.to_string()),
         DirectoryEdit::CreateToken { name, token } => (Action::TokenCreate, joined(&[name, &token.role])),
         DirectoryEdit::RevokeToken(name) => (Action::TokenRevoke, name.to_string()),
-        DirectoryEdit::CompanyLogin(login) => {
-            let roles: Vec<&str> = login.company.roles.iter().map(AsRef::as_ref).collect();
+        DirectoryEdit::ExternalLogin(login) => {
+            let roles: Vec<&str> = login.external.roles.iter().map(AsRef::as_ref).collect();
             (
                 Action::UserLogin,
                 format!("{} ({})", login.user, roles.join(", ")),
@@ -446,9 +449,9 @@ fn describe_access_edit(edit: &DirectoryEdit, level: u32) -> Option<(Action, Str
         DirectoryEdit::Link { user, account } => (Action::UserLink, format!("{user} ({})", account.source)),
         DirectoryEdit::LockUser { user, locked: true } => (Action::UserLock, user.to_string()),
         DirectoryEdit::LockUser { user, locked: false } => (Action::UserUnlock, user.to_string()),
-        DirectoryEdit::KeepSecret(_)
+        DirectoryEdit::InitSecret(_)
         | DirectoryEdit::ChangeSecrets(_)
-        | DirectoryEdit::ForgetSecrets(_)
-        | DirectoryEdit::CompanyAnswer { .. } => return None,
+        | DirectoryEdit::PruneSecrets(_)
+        | DirectoryEdit::AccountStatus { .. } => return None,
     })
 }

@@ -16,10 +16,10 @@ use storage::backup::Row;
 
 use super::FEATURE_LEVEL_MIN;
 use super::reader::{ReadError, Reader};
-use super::rows::{self, RowError, access, audit, follow, naming, proposal};
+use super::row_codec::{self, RowError, access, audit, follow, naming, proposal};
 use crate::access::DirectoryChange;
 use crate::config::{ConfigHistoryRow, EntryWithAuthor, Gray};
-use crate::kinds::{BackupInclusion, SecretPart, StoredKind};
+use crate::kinds::{BackupInclusion, SecretRedaction, StoredKind};
 use crate::model::NamespaceId;
 use crate::namespace::Namespace;
 use crate::state::Feature;
@@ -27,7 +27,7 @@ use crate::state::Feature;
 /// What a backup contains besides configs, namespaces and services.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct BackupScope {
-    /// Users, their permissions, API tokens and the audit log.
+    /// Whether the backup includes users, their permissions, API tokens and the audit log.
     pub users: bool,
     /// Whether the backup includes all secrets that [`has_secret`] detects. Ignored unless `users` is set.
     pub secrets: bool,
@@ -46,13 +46,13 @@ pub enum BackupRow {
     /// Stable version of a config.
     Config(Box<EntryWithAuthor>),
     /// Gray version of a config.
-    Variant(Box<Gray>),
+    Gray(Box<Gray>),
     /// A history row of a config. The rows of one config are contiguous, oldest first.
     History {
-        /// The change; without its content if `content_follows`.
+        /// The history row. Its content is omitted if `content_follows` is set.
         row: Box<ConfigHistoryRow>,
-        /// The content is that of the next change to the stable version, or that of the current config if there is
-        /// none.
+        /// If true, the content is stored in the next history row of the stable version or, if there is none,
+        /// in the current config.
         content_follows: bool,
     },
     /// A namespace created by a user.
@@ -61,7 +61,7 @@ pub enum BackupRow {
     Instance,
     /// A user, a role of a user, or a permission of a role.
     Access(DirectoryChange),
-    /// Anything else.
+    /// A row of any other object kind.
     Other,
 }
 
@@ -71,14 +71,14 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn restore_time_ms(&self) -> Result<u64, ReadError> {
-        Ok(rows::read_restored_ms(
+        Ok(row_codec::read_restore_time_ms(
             self.view_of_tables()?
-                .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)?,
+                .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)?,
         )?)
     }
 
-    /// Writes the current state to `out`. `manifest` is called with the log position that the backup represents, and with the
-    /// feature level at it.
+    /// Writes the current state to `out`. `manifest` is called with the log position that the backup
+    /// represents, and with the feature level at that position.
     ///
     /// # Errors
     /// Writing to `out` or reading the tables failed.
@@ -90,16 +90,16 @@ impl Reader {
     ) -> io::Result<()> {
         let view = self.view_of_tables().map_err(io::Error::other)?;
         let membership = view
-            .get(rows::MEMBERSHIP, rows::SINGLETON_KEY)
+            .get(row_codec::MEMBERSHIP, row_codec::SINGLETON_KEY)
             .map_err(io::Error::other)?;
         let configuration = match membership {
-            Some(row) => rows::read_membership(row).map_err(io::Error::other)?.1,
+            Some(row) => row_codec::read_membership(row).map_err(io::Error::other)?.1,
             None => return Err(io::Error::other("this node has no data yet")),
         };
         let level = view
-            .get(rows::FEATURE_LEVEL, rows::SINGLETON_KEY)
+            .get(row_codec::FEATURE_LEVEL, row_codec::SINGLETON_KEY)
             .map_err(io::Error::other)?;
-        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), rows::read_level);
+        let level = level.map_or(Ok(FEATURE_LEVEL_MIN), row_codec::read_feature_level);
         let level = level.map_err(io::Error::other)?;
         storage::backup::write(
             out,
@@ -136,7 +136,7 @@ fn row_for_backup(
     }
 }
 
-/// Returns the kind of a row. An unknown kind is an error, because the row may contain a secret.
+/// Returns the object kind of a row. An unknown kind is an error, because the row may contain a secret.
 fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
     StoredKind::from_row(table, key).ok_or_else(|| RowError {
         table: "(unknown)",
@@ -146,28 +146,28 @@ fn row_kind(table: Table, key: &[u8]) -> Result<StoredKind, RowError> {
 
 /// Strips the secret from a row; `None` if nothing remains.
 fn without_secret(kind: StoredKind, table: Table, row: Bytes) -> Result<Option<Bytes>, RowError> {
-    Ok(match (kind.secret_part(), table) {
-        (SecretPart::None, _) => Some(row),
-        (SecretPart::Part(_), access::USERS) => Some(access::strip_password(row)?),
-        (SecretPart::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
-        (SecretPart::Part(_), rows::HISTORY) => Some(rows::history_without_credentials(row)?),
-        (SecretPart::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
-        // The other tables of these kinds contain no secrets.
+    Ok(match (kind.secret_redaction(), table) {
+        (SecretRedaction::None, _) => Some(row),
+        (SecretRedaction::Part(_), access::USERS) => Some(access::strip_password(row)?),
+        (SecretRedaction::Part(_), follow::SYNC_TASK) => Some(follow::strip_password(row)?),
+        (SecretRedaction::Part(_), row_codec::HISTORY) => Some(row_codec::history_without_credentials(row)?),
+        (SecretRedaction::Part(_), audit::AUDIT) => Some(audit::without_credentials(row)?),
+        // The other tables of these object kinds contain no secrets.
         (
-            SecretPart::Part(_),
+            SecretRedaction::Part(_),
             proposal::CREDENTIAL_INDEXES
             | follow::SYNC_RECORDS
-            | follow::SYNCED_INSTANCES
-            | rows::HISTORY_HEADS
-            | rows::HISTORY_DAYS
+            | follow::MIRRORED_INSTANCES
+            | row_codec::HISTORY_RANGES
+            | row_codec::HISTORY_DAYS
             | audit::HEAD,
         ) => Some(row),
         // If no arm above strips the secret, omit the row so that the secret cannot leak.
-        (SecretPart::Whole | SecretPart::Part(_), _) => None,
+        (SecretRedaction::Whole | SecretRedaction::Part(_), _) => None,
     })
 }
 
-/// Whether a row of a backup has a secret, see [`StoredKind::secret_part`].
+/// Whether a row of a backup has a secret, see [`StoredKind::secret_redaction`].
 ///
 /// # Errors
 /// This version cannot decode the row.
@@ -179,13 +179,13 @@ pub fn has_secret((table, key, row): &Row) -> Result<bool, RowError> {
 /// the restore.
 pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration), now_ms: u64) -> Bytes {
     match row {
-        (rows::FEATURE_LEVEL, _, row) => match rows::read_level(row.clone()) {
-            Ok(level) => rows::encode_feature_level(level, now_ms),
-            // The node fails to start with this row and reports the reason.
+        (row_codec::FEATURE_LEVEL, _, row) => match row_codec::read_feature_level(row.clone()) {
+            Ok(level) => row_codec::encode_feature_level(level, now_ms),
+            // Keep an invalid row unchanged: the node then fails at startup and reports the error.
             Err(_) => row.clone(),
         },
-        (rows::MEMBERSHIP, ..) => rows::encode_membership(point.id.index, configuration),
-        (follow::SYNC_TASK, _, row) => follow::pause_task_for_restore(row),
+        (row_codec::MEMBERSHIP, ..) => row_codec::encode_membership(point.id.index, configuration),
+        (follow::SYNC_TASK, _, row) => follow::pause_sync_for_restore(row),
         (naming::SWITCHES, key, row)
             if StoredKind::from_row(naming::SWITCHES, key) == Some(StoredKind::Webhook) =>
         {
@@ -202,19 +202,19 @@ pub fn restored_row(row: &Row, (point, configuration): (LogBase, &Configuration)
 /// This version cannot decode the row.
 pub fn decode_backup_row((table, key, value): Row) -> Result<BackupRow, RowError> {
     Ok(match table {
-        rows::CONFIGS => BackupRow::Config(Box::new(rows::read_config(&key, value)?)),
-        rows::GRAY_VERSIONS => BackupRow::Variant(Box::new(rows::read_gray_version(&key, value)?)),
-        rows::HISTORY => {
-            let rows::StoredHistory { row, content_follows } =
-                rows::read_history(&rows::read_history_config_key(&key)?, value)?;
+        row_codec::CONFIGS => BackupRow::Config(Box::new(row_codec::read_config(&key, value)?)),
+        row_codec::GRAY_VERSIONS => BackupRow::Gray(Box::new(row_codec::read_gray_version(&key, value)?)),
+        row_codec::HISTORY => {
+            let row_codec::StoredHistoryRow { row, content_follows } =
+                row_codec::read_history(&row_codec::read_history_config_key(&key)?, value)?;
             BackupRow::History {
                 row: Box::new(row),
                 content_follows,
             }
         }
-        rows::NAMESPACES => {
+        row_codec::NAMESPACES => {
             let id = NamespaceId::from(std::str::from_utf8(&key).ok());
-            BackupRow::Namespace(id, rows::read_namespace(value)?)
+            BackupRow::Namespace(id, row_codec::read_namespace(value)?)
         }
         naming::INSTANCES => BackupRow::Instance,
         access::USERS | access::ROLES | access::PERMISSIONS => {

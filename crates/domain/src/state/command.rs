@@ -41,7 +41,7 @@ use crate::state::Feature;
 /// Version of the envelope: the first byte of every command.
 pub const ENVELOPE_VERSION: u8 = 1;
 
-// The limits below are part of the log format, see the note in `state.rs`.
+// The limits below are part of the Raft log format, see the note in `state.rs`.
 
 /// Maximum number of configs that one command removes.
 pub const REMOVE_BATCH_MAX: usize = 4_096;
@@ -49,7 +49,7 @@ pub const REMOVE_BATCH_MAX: usize = 4_096;
 /// Maximum number of instances, services or check results in one naming command. Each is read from the tables while
 /// applying, which takes about 5 ms for a full batch.
 pub const NAMING_BATCH_MAX: usize = 1_024;
-/// Maximum number of lock leases, waits and offers that one command can expire.
+/// Maximum number of lock timeouts (of leases or waiting clients) in one command.
 pub const LOCK_EXPIRIES_MAX: usize = 1_024;
 /// Maximum number of imported history entries in one publish.
 pub const IMPORTED_HISTORY_MAX: usize = 1_000;
@@ -75,7 +75,7 @@ pub enum Command {
         /// The configs to remove, at most [`REMOVE_BATCH_MAX`]. A config with a different ID was deleted and recreated
         /// after the listing, and is kept.
         configs: Vec<(ConfigKey, ConfigId)>,
-        /// Author, time, address and reason.
+        /// Author, time, client address and reason of the change.
         authorship: Authorship,
     },
     /// Atomically publishes and removes up to [`BATCH_STEPS_MAX`] config versions. Requires feature level 3.
@@ -97,7 +97,7 @@ pub enum Command {
         /// Maximum number of rows to remove, itself limited by [`super::TRIM_ROWS_MAX`].
         rows_max: u32,
         /// This row and all later ones are kept, regardless of their time. Requires feature level 5.
-        retained: Option<RetainedRow>,
+        retained: Option<HistoryRetentionBoundary>,
     },
     /// Raises the feature level. Proposed only when every member supports the new one.
     RaiseFeatureLevel(u32),
@@ -107,7 +107,7 @@ pub enum Command {
     Access(Box<DirectoryEdit>),
     /// Acquires, renews, releases or expires locks. Needs feature level 2.
     Lock(Box<crate::lock::LockEdit>),
-    /// Changes the sync task or its records. Requires feature level 3.
+    /// Changes the registry sync task or its per-object sync state. Requires feature level 3.
     Follow(Box<crate::follow::SyncEdit>),
     /// Removes audit rows by age. Needs feature level 2.
     TrimAudit {
@@ -121,7 +121,7 @@ pub enum Command {
 /// The first history row in log order that has not expired. A later row with an older time was written by a node with a
 /// wrong clock, or was imported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct RetainedRow {
+pub struct HistoryRetentionBoundary {
     /// ID of the row.
     pub id: u64,
     /// Day of the row, counted from the epoch.
@@ -137,26 +137,27 @@ pub enum AuthorType {
     /// A user who has logged in.
     Person,
     /// The server, when it syncs changes from a remote registry.
-    Follower,
+    SyncWorker,
 }
 
 /// The user who issued a command.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Author {
-    /// Time on the proposer's clock, as Unix time in milliseconds.
+    /// Time on the proposing node's clock, as Unix time in milliseconds.
     pub now_ms: i64,
     /// The authenticated user; empty for an unauthenticated request.
     pub user: String,
     /// Peer address of the client's connection; empty for commands of the server itself.
     pub address: String,
-    /// The type of the author. Any type other than a program requires feature level 3.
-    pub standing: AuthorType,
+    /// The type of the author. Any type other than [`AuthorType::Program`] requires feature level 3.
+    pub author_type: AuthorType,
     /// The reason for bypassing approvals in an emergency; empty otherwise. Requires feature level 3.
     pub emergency: String,
     /// Set if the author requests the release ID. The value is the ID of the first entry of the release, or 0 in that
     /// first entry. The outcome is then [`Outcome::Released`](super::Outcome::Released). Requires feature level 4.
     pub release: Option<u64>,
-    /// The reason for a change of a prompt or a skill; changes of configs carry their own. Only together with `release`.
+    /// The reason for a change of a prompt or a skill; config commands have their own reason field. Set only
+    /// together with `release`.
     pub reason: String,
 }
 
@@ -234,7 +235,7 @@ impl Command {
                 now_ms: author.now_ms,
                 user: author.user.clone(),
                 address: author.address.clone(),
-                standing: author.standing as u32,
+                standing: author.author_type as u32,
                 emergency: author.emergency.clone(),
                 release: author.release,
                 reason: author.reason.clone(),
@@ -257,11 +258,9 @@ impl Command {
                 },
             ) => Feature::OrderedRetention.level(),
             (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
-                Feature::ProposalChecks.level()
-            }
+            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => Feature::ProposalChecks.level(),
             (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
-            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::CompanyAnswer { .. }) => {
+            (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
             }
             (
@@ -273,24 +272,27 @@ impl Command {
             (
                 _,
                 Command::Naming(
-                    NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. },
+                    NamingCommand::ServiceCreate { settings, .. }
+                    | NamingCommand::ServicePut { settings, .. },
                 ),
-            ) if set.awaits_instances => Feature::ImportedServiceSettings.level(),
+            ) if settings.awaits_instances => Feature::ImportedServiceSettings.level(),
             (Some(author), _) if author.release.is_some() => Feature::ReleaseIds.level(),
             (
                 _,
                 Command::Follow(_) | Command::ConfigBatch(_) | Command::Resource(_) | Command::Proposal(_),
             ) => Feature::Proposals.level(),
-            (Some(author), _) if author.standing != AuthorType::Program || !author.emergency.is_empty() => {
+            (Some(author), _)
+                if author.author_type != AuthorType::Program || !author.emergency.is_empty() =>
+            {
                 Feature::AuditReasons.level()
             }
-            (_, Command::Access(edit)) if access::requires_feature_level_3(edit) => {
+            (_, Command::Access(edit)) if access::uses_external_accounts(edit) => {
                 Feature::ExternalAccounts.level()
             }
             (_, Command::ConfigPut(publish))
                 if publish.has_empty_attribute()
-                    || has_label_terms(publish)
-                    || !publish.earlier.is_empty() =>
+                    || has_tagv2_gray_rule(publish)
+                    || !publish.imported_history.is_empty() =>
             {
                 Feature::FullAttributes.level()
             }
@@ -298,7 +300,7 @@ impl Command {
                 Feature::AccessControl.level()
             }
             (None, Command::Naming(NamingCommand::OverridePut { patch, .. }))
-                if patch.until_ms.is_some() || patch.over_ms.is_some() =>
+                if patch.until_ms.is_some() || patch.if_expired_by_ms.is_some() =>
             {
                 Feature::TimedMaintenance.level()
             }
@@ -318,7 +320,7 @@ impl Command {
     pub fn changed_namespaces(&self) -> Vec<NamespaceId> {
         match self {
             Command::ConfigPut(publish) => vec![publish.key.namespace_id()],
-            Command::ConfigRemove(removal) if removal.variant.is_some() => Vec::new(),
+            Command::ConfigRemove(removal) if removal.gray_name.is_some() => Vec::new(),
             Command::ConfigRemove(removal) => vec![removal.key.namespace_id()],
             Command::ConfigRemoveBatch { configs, .. } => {
                 configs.iter().map(|(key, _)| key.namespace_id()).collect()
@@ -363,7 +365,7 @@ impl Command {
     }
 
     /// Returns whether this command changes configs, a prompt or a skill, so that its rows get a release ID.
-    pub(super) fn is_release(&self) -> bool {
+    pub(super) fn gets_release_id(&self) -> bool {
         match self {
             Command::ConfigPut(_)
             | Command::ConfigRemove(_)
@@ -376,7 +378,7 @@ impl Command {
     }
 
     /// Returns whether an approval rule can apply to this command.
-    pub fn can_need_approval(&self) -> bool {
+    pub fn may_require_approval(&self) -> bool {
         matches!(
             self,
             Command::ConfigPut(_)
@@ -392,7 +394,7 @@ impl Command {
     /// Returns whether the command is accepted when the disk is nearly full. That is true for commands that delete a
     /// [removable kind](StoredKind::is_removable_on_full_disk), and for `OpenSession`, without which a node could not
     /// propose them.
-    pub fn frees_space(&self) -> bool {
+    pub fn is_allowed_on_full_disk(&self) -> bool {
         use crate::follow::SyncEdit as FollowEdit;
         use StoredKind as K;
         let removes = StoredKind::is_removable_on_full_disk;
@@ -401,7 +403,7 @@ impl Command {
                 !matches!(**edit, crate::lock::LockEdit::Acquire { .. }) && removes(K::Lock)
             }
             Command::Follow(edit) => {
-                matches!(**edit, FollowEdit::Turn(_) | FollowEdit::End) && removes(K::Follow)
+                matches!(**edit, FollowEdit::SetPhase(_) | FollowEdit::End) && removes(K::Follow)
             }
             Command::Resource(put) => {
                 let mut contents = put.contents.iter();
@@ -413,9 +415,11 @@ impl Command {
                 matches!(step.change, StepChange::Remove(_))
                     && removes(K::from_config_group(step.key().group()))
             }),
-            Command::Proposal(edit) => edit.frees_space() && removes(K::Proposal),
+            Command::Proposal(edit) => edit.is_allowed_on_full_disk() && removes(K::Proposal),
             Command::OpenSession => true,
-            Command::ConfigRemove(Removal { variant: Some(_), .. }) => removes(K::Variant),
+            Command::ConfigRemove(Removal {
+                gray_name: Some(_), ..
+            }) => removes(K::Variant),
             Command::ConfigRemove(removal) => removes(K::from_config_group(removal.key.group())),
             Command::ConfigRemoveBatch { .. } => removes(K::Config),
             Command::NamespaceDelete(_) => removes(K::Namespace),
@@ -427,7 +431,7 @@ impl Command {
             Command::Naming(NamingCommand::SwitchPut { name, value, .. }) => {
                 value.is_empty() && removes(K::from_switch_name(name))
             }
-            Command::Access(edit) => access::removed_kind(edit).is_some_and(removes),
+            Command::Access(edit) => access::deleted_object_kind(edit).is_some_and(removes),
             Command::ConfigPut(_)
             | Command::NamespaceCreate(_)
             | Command::NamespaceUpdate(_)
@@ -484,7 +488,7 @@ impl Command {
             } => Wire::TrimHistory(wire::TrimHistory {
                 before_ms: *before_ms,
                 rows_max: *rows_max,
-                retained: retained.map(|RetainedRow { id, day }| wire::RetainedRow { nid: id, day }),
+                retained: retained.map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
             }),
             Command::TrimAudit { before_ms, rows_max } => Wire::TrimAudit(wire::TrimAudit {
                 before_ms: *before_ms,
@@ -502,9 +506,9 @@ impl Command {
 
     /// Without [`Feature::LabelTerms`], gray rules in the Nacos 3.2 format were of an unknown kind, and publishing them was rejected.
     /// Replaying an old log must still reject them.
-    fn interpreted_at_level(mut self, level: u32) -> Command {
+    fn adapt_to_feature_level(mut self, level: u32) -> Command {
         if let Command::ConfigPut(publish) = &mut self
-            && let VersionSelector::Gray { rule, .. } = &mut publish.variant
+            && let VersionSelector::Gray { rule, .. } = &mut publish.version
             && rule.kind == RuleKind::LabelTerms
             && !Feature::LabelTerms.is_enabled_at_level(level)
         {
@@ -551,7 +555,7 @@ impl Command {
                 rows_max: trim.rows_max,
                 retained: trim
                     .retained
-                    .map(|wire::RetainedRow { nid, day }| RetainedRow { id: nid, day }),
+                    .map(|wire::RetainedRow { nid, day }| HistoryRetentionBoundary { id: nid, day }),
             },
             Wire::TrimAudit(trim) => Command::TrimAudit {
                 before_ms: trim.before_ms,
@@ -590,7 +594,7 @@ impl Envelope {
             .command
             .ok_or(CommandError::Kind)
             .and_then(Command::from_wire)
-            .map(|command| command.interpreted_at_level(envelope.level));
+            .map(|command| command.adapt_to_feature_level(envelope.level));
         Ok(Envelope {
             operation,
             low_watermark: envelope.low_watermark,
@@ -600,9 +604,9 @@ impl Envelope {
                 now_ms: author.now_ms,
                 user: author.user,
                 address: author.address,
-                standing: match author.standing {
+                author_type: match author.standing {
                     1 => AuthorType::Person,
-                    2 => AuthorType::Follower,
+                    2 => AuthorType::SyncWorker,
                     _ => AuthorType::Program,
                 },
                 emergency: author.emergency,
@@ -614,12 +618,12 @@ impl Envelope {
     }
 }
 
-fn has_label_terms(publish: &Publish) -> bool {
-    matches!(&publish.variant, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
+fn has_tagv2_gray_rule(publish: &Publish) -> bool {
+    matches!(&publish.version, VersionSelector::Gray { rule, .. } if rule.kind == RuleKind::LabelTerms)
 }
 
 fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
-    let cas_md5 = match publish.expectation {
+    let cas_md5 = match publish.precondition {
         PublishPrecondition::None => None,
         PublishPrecondition::Md5(md5) => Some(Bytes::copy_from_slice(md5.as_bytes())),
     };
@@ -639,13 +643,17 @@ fn publish_to_wire(publish: &Publish) -> wire::ConfigPut {
         encrypted_data_key: publish.encrypted_data_key.clone(),
         cas_md5,
         origin: Some(authorship_to_wire(&publish.authorship)),
-        variant: version_selector_to_wire(&publish.variant),
-        earlier: publish.earlier.iter().map(imported_history::to_wire).collect(),
+        variant: version_selector_to_wire(&publish.version),
+        earlier: publish
+            .imported_history
+            .iter()
+            .map(imported_history::to_wire)
+            .collect(),
     }
 }
 
 fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
-    let expectation = match put.cas_md5 {
+    let precondition = match put.cas_md5 {
         None => PublishPrecondition::None,
         Some(md5) => PublishPrecondition::Md5(md5_from_wire(&md5)?),
     };
@@ -653,7 +661,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
     if put.earlier.len() > IMPORTED_HISTORY_MAX {
-        return Err(CommandError::Malformed("too many earlier changes"));
+        return Err(CommandError::Malformed("too many imported history entries"));
     }
     Ok(Publish {
         key: key_from_wire(put.key)?,
@@ -669,9 +677,9 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         effect: put.effect,
         schema: put.schema,
         encrypted_data_key: put.encrypted_data_key,
-        expectation,
-        variant: version_selector_from_wire(put.variant)?,
-        earlier: put
+        precondition,
+        version: version_selector_from_wire(put.variant)?,
+        imported_history: put
             .earlier
             .into_iter()
             .map(imported_history::from_wire)
@@ -683,7 +691,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
 fn removal_to_wire(removal: &Removal) -> wire::ConfigRemove {
     wire::ConfigRemove {
         key: Some(key_to_wire(&removal.key)),
-        variant: removal.variant.clone(),
+        variant: removal.gray_name.clone(),
         origin: Some(authorship_to_wire(&removal.authorship)),
     }
 }
@@ -691,7 +699,7 @@ fn removal_to_wire(removal: &Removal) -> wire::ConfigRemove {
 fn removal_from_wire(removal: wire::ConfigRemove) -> Result<Removal, CommandError> {
     Ok(Removal {
         key: key_from_wire(removal.key)?,
-        variant: removal.variant,
+        gray_name: removal.variant,
         authorship: authorship_from_wire(removal.origin)?,
     })
 }
@@ -705,7 +713,7 @@ fn key_to_wire(key: &ConfigKey) -> wire::ConfigKey {
 }
 
 fn key_from_wire(key: Option<wire::ConfigKey>) -> Result<ConfigKey, CommandError> {
-    let key = key.ok_or(CommandError::Malformed("a key is missing"))?;
+    let key = key.ok_or(CommandError::Malformed("the config key is missing"))?;
     let key = ConfigKey::new(&NamespaceId::new(&key.namespace), &key.group, &key.data_id);
     let fits = key.as_bytes().len() <= super::KEY_BYTES_MAX;
     if key.is_storable() && fits {
@@ -735,7 +743,7 @@ fn authorship_to_wire(authorship: &Authorship) -> wire::Origin {
 }
 
 fn authorship_from_wire(origin: Option<wire::Origin>) -> Result<Authorship, CommandError> {
-    let origin = origin.ok_or(CommandError::Malformed("the origin is missing"))?;
+    let origin = origin.ok_or(CommandError::Malformed("the author information is missing"))?;
     Ok(Authorship {
         now_ms: origin.now_ms,
         user: origin.user,

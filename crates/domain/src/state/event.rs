@@ -5,7 +5,7 @@ use std::sync::Arc;
 use raft::Index;
 
 use crate::ai::resource::{Key, Resource};
-use crate::config::Versions;
+use crate::config::ConfigVersionMd5s;
 use crate::lock;
 use crate::model::{ConfigKey, NamespaceId};
 use crate::naming::ReplicatedNamingValue;
@@ -15,18 +15,18 @@ use crate::naming::ReplicatedNamingValue;
 pub enum Event {
     /// Listeners of this config may now see a different version.
     ConfigChanged {
-        /// The config.
+        /// Key of the changed config.
         key: ConfigKey,
         /// Log index of the change. A reader that has applied this index sees the change.
         index: Index,
         /// Versions before the change.
-        before: Versions,
+        before: ConfigVersionMd5s,
         /// Versions after the change. At least one content or rule differs from `before`.
-        after: Versions,
+        after: ConfigVersionMd5s,
     },
     /// A namespace was created, renamed or deleted.
     NamespaceChanged {
-        /// The namespace.
+        /// ID of the changed namespace.
         id: NamespaceId,
         /// Log index of the change.
         index: Index,
@@ -77,7 +77,7 @@ pub enum Event {
     },
     /// The cluster has reached this feature level and allows its commands.
     FeatureLevelRaised {
-        /// The level.
+        /// The new feature level.
         level: u32,
         /// Log index of the change.
         index: Index,

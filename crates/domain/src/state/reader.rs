@@ -13,7 +13,7 @@ mod trim;
 pub use audit::AuditRows;
 #[cfg(test)]
 pub(super) use naming::OverrideInfo;
-pub use trim::OldestHistory;
+pub use trim::HistoryTrimEstimate;
 
 use std::collections::HashMap;
 use std::fmt;
@@ -24,13 +24,13 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use arc_swap::{ArcSwap, ArcSwapOption};
 use bytes::Bytes;
 use raft::Index;
-use storage::{SecretHash, StorageError, Tables, TablesView, Verifier};
+use storage::{RandomSeedHashBuilder, StorageError, Tables, TablesView, Verifier};
 
 use super::OpenError;
 use super::digest::Digest;
-use super::digest_history::{DigestHistory, DigestPoint};
-use super::heads::{self, OrphanedHistories};
-use super::rows::{self, HistoryHead, RowError, StoredHistory};
+use super::digest_history::{DigestHistory, DigestAtIndex};
+use super::history_ranges::{self, OrphanedHistories};
+use super::row_codec::{self, HistoryRowRange, RowError, StoredHistoryRow};
 use crate::access::{Directory, VisibilityFilter};
 use crate::config::{
     Client, ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, GrayVersions, HistoryId, Query,
@@ -58,9 +58,9 @@ pub struct Reader {
     /// The approval rules: which configs can change only through approved proposals.
     rules: ArcSwap<Rules>,
     /// Authors and times of all proposals.
-    ledger: ArcSwap<ProposalIndex>,
+    proposal_index: ArcSwap<ProposalIndex>,
     /// Recent state digests. The mutex is held for a few microseconds at a time.
-    trail: Mutex<DigestHistory>,
+    digest_history: Mutex<DigestHistory>,
 }
 
 impl fmt::Debug for Reader {
@@ -77,8 +77,8 @@ pub(super) struct InMemoryState {
     store: Store,
     namespaces: ArcSwap<Namespaces>,
     access: ArcSwap<Directory>,
-    /// The current sync task, if any.
-    followed: ArcSwapOption<SyncTask>,
+    /// The current registry sync task, if any.
+    sync_task: ArcSwapOption<SyncTask>,
     documents: ArcSwap<Documents>,
 }
 
@@ -97,9 +97,9 @@ pub enum ReadError {
 }
 
 impl Reader {
-    pub(super) fn new(tables: Tables, view: InMemoryState, point: DigestPoint, level: u32) -> Reader {
+    pub(super) fn new(tables: Tables, view: InMemoryState, point: DigestAtIndex, level: u32) -> Reader {
         let mut trail = DigestHistory::default();
-        trail.restart(point);
+        trail.reset(point);
         Reader {
             view: ArcSwap::from_pointee(view),
             tables,
@@ -107,8 +107,8 @@ impl Reader {
             level: AtomicU32::new(level),
             reloading: AtomicBool::new(false),
             rules: ArcSwap::default(),
-            ledger: ArcSwap::default(),
-            trail: Mutex::new(trail),
+            proposal_index: ArcSwap::default(),
+            digest_history: Mutex::new(trail),
         }
     }
 
@@ -129,15 +129,15 @@ impl Reader {
 
     /// The newest applied entry with the digest of the state after it. `None` while there is none, or while a snapshot
     /// is being installed.
-    pub fn newest_digest_point(&self) -> Option<DigestPoint> {
+    pub fn newest_digest(&self) -> Option<DigestAtIndex> {
         self.check_not_reloading(self.digest_history().newest())
             .ok()
             .flatten()
     }
 
     /// The digest of the state after this entry. `None` for entries that are too old or not applied yet.
-    pub fn digest_point(&self, index: Index) -> Option<DigestPoint> {
-        self.check_not_reloading(self.digest_history().point_at_index(index))
+    pub fn digest_at_index(&self, index: Index) -> Option<DigestAtIndex> {
+        self.check_not_reloading(self.digest_history().digest_at_index(index))
             .ok()
             .flatten()
     }
@@ -148,7 +148,7 @@ impl Reader {
     }
 
     fn digest_history(&self) -> MutexGuard<'_, DigestHistory> {
-        self.trail.lock().unwrap_or_else(PoisonError::into_inner)
+        self.digest_history.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the stable version of a config.
@@ -159,7 +159,7 @@ impl Reader {
     /// Returns the version of a config that a client gets: the gray version whose rule matches the client, or else the
     /// stable version.
     pub fn select_config_version(&self, key: &ConfigKey, client: &Client<'_>) -> Option<SelectedVersion> {
-        self.view.load().store.select(key, client)
+        self.view.load().store.select_for_client(key, client)
     }
 
     /// Returns the gray versions of a config.
@@ -186,7 +186,7 @@ impl Reader {
     /// [`Store::try_for_each`].
     ///
     /// # Errors
-    /// The first error of `found`.
+    /// Returns the first error that `found` returns.
     pub fn try_for_each<E>(
         &self,
         query: &Query,
@@ -219,12 +219,12 @@ impl Reader {
 
     /// Returns the approximate memory usage of all configs and gray versions, in bytes.
     pub fn config_bytes(&self) -> usize {
-        self.view.load().store.bytes()
+        self.view.load().store.memory_bytes()
     }
 
     /// Returns the number of configs with gray versions.
-    pub fn gray_count(&self) -> usize {
-        self.view.load().store.gray_count()
+    pub fn gray_config_count(&self) -> usize {
+        self.view.load().store.gray_config_count()
     }
 
     /// All namespaces: the default one first, the others in order of creation.
@@ -232,14 +232,14 @@ impl Reader {
         let view = self.view.load();
         let namespaces = view.namespaces.load();
         let ids = namespaces.ordered_ids().into_iter();
-        ids.filter_map(|id| namespaces.summary(&id, view.store.count(&id)))
+        ids.filter_map(|id| namespaces.summary(&id, view.store.count_in_namespace(&id)))
             .collect()
     }
 
     /// Returns a namespace by ID, including the default one.
     pub fn namespace(&self, id: &NamespaceId) -> Option<Summary> {
         let view = self.view.load();
-        view.namespaces.load().summary(id, view.store.count(id))
+        view.namespaces.load().summary(id, view.store.count_in_namespace(id))
     }
 
     /// A config with all its fields, from the tables.
@@ -247,9 +247,9 @@ impl Reader {
     /// # Errors
     /// See [`ReadError`].
     pub fn config_with_author(&self, key: &ConfigKey) -> Result<Option<EntryWithAuthor>, ReadError> {
-        let row = self.tables.get(rows::CONFIGS, key.as_bytes())?;
+        let row = self.tables.get(row_codec::CONFIGS, key.as_bytes())?;
         self.check_not_reloading(
-            row.map(|row| rows::read_config(key.as_bytes(), row))
+            row.map(|row| row_codec::read_config(key.as_bytes(), row))
                 .transpose()?,
         )
     }
@@ -260,7 +260,7 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history(&self, key: &ConfigKey, page: PageRequest) -> Result<Page<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
+        let head = read_history_row_range(&tables, key)?;
         let total = usize::try_from(head.len()).unwrap_or(usize::MAX);
         let positions = page.offset()..page.offset().saturating_add(page.size).min(total);
         let mut items = Vec::new();
@@ -285,14 +285,13 @@ impl Reader {
     ) -> Result<Vec<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
         let mut found = Vec::new();
-        for head in tables.scan(rows::HISTORY_HEADS, &[]) {
+        for head in tables.scan(row_codec::HISTORY_RANGES, &[]) {
             let (key, head) = head?;
-            let key =
-                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("a key is malformed".into()))?;
+            let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if self.get(&key).is_some() || !wanted(&key) {
                 continue;
             }
-            let head = rows::read_history_head(head)?;
+            let head = row_codec::read_history_row_range(head)?;
             if head.oldest < head.next {
                 found.extend(read_history_row(&tables, &key, head, head.next - 1)?);
             }
@@ -306,14 +305,14 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_row(&self, key: &ConfigKey, id: HistoryId) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
-        let HistoryHead {
+        let head = read_history_row_range(&tables, key)?;
+        let HistoryRowRange {
             mut oldest, mut next, ..
         } = head;
         // IDs ascend within a history, so a binary search finds the row.
         while oldest < next {
             let middle = oldest + (next - oldest) / 2;
-            match stored_rows(&tables, key, middle..next).next().transpose()? {
+            match read_history_rows(&tables, key, middle..next).next().transpose()? {
                 Some((sequence, found)) if found.row.id == id => {
                     return self
                         .check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
@@ -335,8 +334,8 @@ impl Reader {
         config: ConfigId,
     ) -> Result<Option<ConfigHistoryRow>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        let head = read_history_row_range(&tables, key)?;
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.config_id == config {
                 return self.check_not_reloading(resolve_history_content(&tables, head, sequence, found)?);
@@ -351,8 +350,8 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_contains_md5(&self, key: &ConfigKey, md5: Md5) -> Result<bool, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        let head = read_history_row_range(&tables, key)?;
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             if found?.1.row.md5 == md5 {
                 return self.check_not_reloading(true);
             }
@@ -366,8 +365,8 @@ impl Reader {
     /// See [`ReadError`].
     pub fn history_content(&self, key: &ConfigKey, md5: Md5) -> Result<Option<Bytes>, ReadError> {
         let tables = self.tables()?;
-        let head = read_history_head(&tables, key)?;
-        for found in stored_rows(&tables, key, (head.oldest..head.next).rev()) {
+        let head = read_history_row_range(&tables, key)?;
+        for found in read_history_rows(&tables, key, (head.oldest..head.next).rev()) {
             let (sequence, found) = found?;
             if found.row.md5 == md5 {
                 return self.check_not_reloading(
@@ -389,7 +388,7 @@ impl Reader {
     }
 
     /// Returns the integrity verifier for the tables of this node.
-    pub fn verifier(&self) -> &Verifier {
+    pub fn table_verifier(&self) -> &Verifier {
         self.tables.verifier()
     }
 
@@ -398,13 +397,13 @@ impl Reader {
         self.tables.size_bytes()
     }
 
-    /// Returns the current sync task, from memory.
+    /// Returns the current registry sync task, from memory.
     pub fn sync_task(&self) -> Option<Arc<SyncTask>> {
-        self.view.load().followed.load_full()
+        self.view.load().sync_task.load_full()
     }
 
     pub(super) fn set_sync_task(&self, task: Option<Arc<SyncTask>>) {
-        self.view.load().followed.store(task);
+        self.view.load().sync_task.store(task);
     }
 
     /// Webhooks, syntax rules and quotas, from memory.
@@ -421,7 +420,7 @@ impl Reader {
     }
 
     /// Records the digests after the newest entries.
-    pub(super) fn record_digest_points(&self, points: Vec<DigestPoint>) {
+    pub(super) fn record_digests(&self, points: Vec<DigestAtIndex>) {
         let mut trail = self.digest_history();
         points.into_iter().for_each(|point| trail.push(point));
     }
@@ -430,8 +429,8 @@ impl Reader {
     /// sees the changes.
     pub(super) fn publish_changes(
         &self,
-        configs: HashMap<ConfigKey, Option<Arc<Entry>>, SecretHash>,
-        grays: HashMap<ConfigKey, GrayVersions, SecretHash>,
+        configs: HashMap<ConfigKey, Option<Arc<Entry>>, RandomSeedHashBuilder>,
+        grays: HashMap<ConfigKey, GrayVersions, RandomSeedHashBuilder>,
         namespaces: Option<Namespaces>,
         access: Option<Directory>,
         applied: Index,
@@ -454,8 +453,8 @@ impl Reader {
         self.applied.store(applied.0, Ordering::Release);
     }
 
-    pub(super) fn replace(&self, view: InMemoryState, point: DigestPoint, level: u32) {
-        self.digest_history().restart(point);
+    pub(super) fn replace_in_memory_state(&self, view: InMemoryState, point: DigestAtIndex, level: u32) {
+        self.digest_history().reset(point);
         self.view.store(Arc::new(view));
         self.level.store(level, Ordering::Release);
         self.applied.store(point.index.0, Ordering::Release);
@@ -492,22 +491,22 @@ impl InMemoryState {
         let store = Store::default();
         let mut entries = Vec::new();
         let mut digest = Digest::default();
-        for row in tables.scan(rows::CONFIGS, &[]) {
+        for row in tables.scan(row_codec::CONFIGS, &[]) {
             let (key, row) = row?;
-            let entry = rows::read_config(&key, row)?.entry;
+            let entry = row_codec::read_config(&key, row)?.entry;
             digest += Digest::of_config(&entry);
             entries.push(Arc::new(entry));
         }
-        let orphans = heads::load(tables, &mut entries, is_lone)?;
+        let orphans = history_ranges::load(tables, &mut entries, is_lone)?;
         // Sort in index order, so that insertion moves no entries.
         entries.sort_by_cached_key(|entry| entry.id);
         for entry in entries {
             store.publish(&entry.key.clone(), Some(entry));
         }
         let mut grays: HashMap<ConfigKey, Vec<Arc<Gray>>> = HashMap::new();
-        for row in tables.scan(rows::GRAY_VERSIONS, &[]) {
+        for row in tables.scan(row_codec::GRAY_VERSIONS, &[]) {
             let (key, row) = row?;
-            let gray = rows::read_gray_version(&key, row)?;
+            let gray = row_codec::read_gray_version(&key, row)?;
             digest += Digest::of_gray_version(&gray);
             grays.entry(gray.key.clone()).or_default().push(Arc::new(gray));
         }
@@ -515,31 +514,31 @@ impl InMemoryState {
             store.publish_gray_versions(&key, GrayVersions::new(variants));
         }
         let mut namespaces = Namespaces::default();
-        for row in tables.scan(rows::NAMESPACES, &[]) {
+        for row in tables.scan(row_codec::NAMESPACES, &[]) {
             let (key, row) = row?;
             let malformed = |_cause| RowError {
                 table: "namespaces",
-                why: "the key is malformed".into(),
+                why: "malformed row key".into(),
             };
             let id = NamespaceId::new(std::str::from_utf8(&key).map_err(malformed)?);
-            let namespace = rows::read_namespace(row)?;
+            let namespace = row_codec::read_namespace(row)?;
             digest += Digest::of_namespace(&id, &namespace);
             namespaces.restore(id, namespace);
         }
         let mut access = Directory::default();
-        for table in rows::access::TABLES {
+        for table in row_codec::access::TABLES {
             for row in tables.scan(table, &[]) {
                 let (key, row) = row?;
                 digest += Digest::of_row(table, &key, &row);
-                access.apply_change(rows::access::read(table, &key, row)?);
+                access.apply_change(row_codec::access::read(table, &key, row)?);
             }
         }
-        let followed = tables.get(rows::follow::SYNC_TASK, &rows::follow::task_key())?;
-        let followed = followed.map(rows::follow::read_task).transpose()?;
+        let followed = tables.get(row_codec::follow::SYNC_TASK, &row_codec::follow::sync_task_key())?;
+        let followed = followed.map(row_codec::follow::read_sync_task).transpose()?;
         let mut documents = Documents::default();
-        for row in tables.scan(rows::naming::SWITCHES, &[]) {
+        for row in tables.scan(row_codec::naming::SWITCHES, &[]) {
             let (key, row) = row?;
-            let (name, text) = rows::naming::read_switch(&key, row)?;
+            let (name, text) = row_codec::naming::read_switch(&key, row)?;
             documents.set(&name, &text);
         }
         let view = InMemoryState {
@@ -547,53 +546,56 @@ impl InMemoryState {
             store,
             namespaces: ArcSwap::from_pointee(namespaces),
             access: ArcSwap::from_pointee(access),
-            followed: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),
+            sync_task: ArcSwapOption::new(followed.map(|(task, _)| Arc::new(task))),
         };
         Ok((view, orphans, digest))
     }
 }
 
-fn read_history_head(tables: &TablesView, key: &ConfigKey) -> Result<HistoryHead, ReadError> {
-    let row = tables.get(rows::HISTORY_HEADS, key.as_bytes())?;
-    Ok(row.map(rows::read_history_head).transpose()?.unwrap_or_default())
+fn read_history_row_range(tables: &TablesView, key: &ConfigKey) -> Result<HistoryRowRange, ReadError> {
+    let row = tables.get(row_codec::HISTORY_RANGES, key.as_bytes())?;
+    Ok(row.map(row_codec::read_history_row_range).transpose()?.unwrap_or_default())
 }
 
-/// Reads a history row; `None` if the row or its content is lost.
+/// Reads a history row; `None` if the row or its content was lost to corruption.
 fn read_history_row(
     tables: &TablesView,
     key: &ConfigKey,
-    head: HistoryHead,
+    head: HistoryRowRange,
     sequence: u64,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
-    match stored_rows(tables, key, sequence..=sequence).next().transpose()? {
+    match read_history_rows(tables, key, sequence..=sequence)
+        .next()
+        .transpose()?
+    {
         Some((_, stored)) => resolve_history_content(tables, head, sequence, stored),
         None => Ok(None),
     }
 }
 
-/// The rows with these numbers, except for lost ones.
-fn stored_rows<'a>(
+/// Reads the history rows with these sequence numbers, skipping rows lost to corruption.
+fn read_history_rows<'a>(
     tables: &'a TablesView,
     key: &'a ConfigKey,
     sequences: impl Iterator<Item = u64> + 'a,
-) -> impl Iterator<Item = Result<(u64, StoredHistory), ReadError>> + 'a {
+) -> impl Iterator<Item = Result<(u64, StoredHistoryRow), ReadError>> + 'a {
     let read = |sequence| -> Result<_, ReadError> {
-        let row = tables.get(rows::HISTORY, &rows::history_key(key, sequence))?;
-        let stored = row.map(|row| rows::read_history(key, row)).transpose()?;
+        let row = tables.get(row_codec::HISTORY, &row_codec::history_key(key, sequence))?;
+        let stored = row.map(|row| row_codec::read_history(key, row)).transpose()?;
         Ok(stored.map(|stored| (sequence, stored)))
     };
     sequences.filter_map(move |sequence| read(sequence).transpose())
 }
 
-/// Returns a history row with its content, which may be stored in a later row; see [`rows::encode_history_row`]. `None` if the
+/// Returns a history row with its content, which may be stored in a later row; see [`row_codec::encode_history_row`]. `None` if the
 /// content is lost.
 fn resolve_history_content(
     tables: &TablesView,
-    head: HistoryHead,
+    head: HistoryRowRange,
     sequence: u64,
-    stored: StoredHistory,
+    stored: StoredHistoryRow,
 ) -> Result<Option<ConfigHistoryRow>, ReadError> {
-    let StoredHistory { row, content_follows } = stored;
+    let StoredHistoryRow { row, content_follows } = stored;
     if !content_follows {
         return Ok(Some(row));
     }
@@ -602,22 +604,22 @@ fn resolve_history_content(
     Ok(found.map(|(_, content)| ConfigHistoryRow { content, ..row }))
 }
 
-/// Returns the content of the first of these rows that belongs to the stable version, or the content of the current
-/// config if there is none.
+/// Returns the content of the first of these history rows that belongs to the stable version, or the content
+/// of the current config if there is none.
 fn next_stable_content(
     tables: &TablesView,
     key: &ConfigKey,
     later: Range<u64>,
 ) -> Result<Option<(Md5, Bytes)>, ReadError> {
-    for found in stored_rows(tables, key, later) {
-        let StoredHistory { row, content_follows } = found?.1;
-        if row.variant == VersionSelector::Formal && !content_follows {
+    for found in read_history_rows(tables, key, later) {
+        let StoredHistoryRow { row, content_follows } = found?.1;
+        if row.version == VersionSelector::Formal && !content_follows {
             return Ok(Some((row.md5, row.content)));
         }
     }
-    let row = tables.get(rows::CONFIGS, key.as_bytes())?;
+    let row = tables.get(row_codec::CONFIGS, key.as_bytes())?;
     let config = row
-        .map(|row| rows::read_config(key.as_bytes(), row))
+        .map(|row| row_codec::read_config(key.as_bytes(), row))
         .transpose()?;
     Ok(config.map(|config| (config.entry.md5, config.entry.content)))
 }

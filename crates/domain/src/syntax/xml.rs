@@ -11,8 +11,8 @@ use super::PositionedError;
 /// The parser uses up to 100 bytes per element. A document with more elements is only partially checked.
 const NODES_MAX: u32 = 1_000_000;
 
-/// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a colon as an
-/// ordinary name character, as this character is.
+/// Placeholder for a colon during the check. Java parsers are not namespace-aware by default: they treat a
+/// colon as an ordinary name character, so the placeholder is a name character too.
 const COLON_PLACEHOLDER: char = '\u{2d0}';
 
 pub(super) fn check(text: &str) -> Result<(), PositionedError> {
@@ -26,11 +26,11 @@ pub(super) fn check(text: &str) -> Result<(), PositionedError> {
         Err(error) if !is_tolerated_by_applications(&error, text) => {
             let at = error.pos();
             let whole = error.to_string().replace(COLON_PLACEHOLDER, ":");
-            let why = whole.rsplit_once(" at ").map_or(&*whole, |(why, _)| why);
+            let reason = whole.rsplit_once(" at ").map_or(&*whole, |(reason, _)| reason);
             Err(PositionedError {
                 line: at.row.try_into().unwrap_or(usize::MAX),
                 column: at.col.try_into().unwrap_or(usize::MAX),
-                why: why.to_owned(),
+                reason: reason.to_owned(),
             })
         }
         _ => Ok(()),
@@ -80,7 +80,7 @@ fn ignored_ranges(text: &str) -> Vec<Range<usize>> {
         } else if rest.starts_with('%') {
             prolog.consume_through_delimiter(";")
         } else if rest.starts_with("<!ENTITY") {
-            // This part is kept for the parser.
+            // Entity declarations are not blanked out, because the XML parser needs them.
             match prolog.consume_through_delimiter(">") {
                 Some(_) => continue,
                 None => None,

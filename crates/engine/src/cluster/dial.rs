@@ -14,7 +14,7 @@ use tokio::net::TcpStream;
 use tokio::time::timeout;
 use tokio_rustls::rustls;
 
-use super::boots::KnownBoots;
+use super::clone_detection::KnownBoots;
 use super::handshake::{ClientHandshake, Frame, HandshakeError};
 use super::identity::{CallerKind, ExpectedPeer, Identity, PeerIdentity};
 use super::limits::{SEND_BUFFER_BYTES, UNACKED_DATA_TIMEOUT, WINDOW_BYTES};
@@ -34,8 +34,8 @@ pub struct Credentials {
     pub kind: CallerKind,
     /// Identity of the caller.
     pub identity: Identity,
-    /// Processes that this node has seen running as other nodes, see [`KnownBoots`].
-    pub(super) starts: KnownBoots,
+    /// The latest known process start of each other node, see [`KnownBoots`].
+    pub(super) known_boots: KnownBoots,
     is_local: LocalAddressCheck,
 }
 
@@ -46,15 +46,16 @@ impl Credentials {
             token,
             kind,
             identity,
-            starts: KnownBoots::new(Vec::new()),
+            known_boots: KnownBoots::new(Vec::new()),
             is_local: is_loopback,
         }
     }
 
-    /// Adds the known boots, so that the handshake can report to a called node its newest boot seen so far.
+    /// Sets the known process starts. The handshake sends each peer its latest known restart counter, so that it
+    /// can detect an outdated data directory.
     #[must_use]
     pub fn with_known_boots(mut self, starts: KnownBoots) -> Credentials {
-        self.starts = starts;
+        self.known_boots = starts;
         self
     }
 
@@ -144,7 +145,7 @@ pub enum DialError {
     Timeout {
         /// The configured address.
         address: String,
-        /// The timeout.
+        /// The connection timeout that expired.
         within: Duration,
     },
 }
@@ -155,11 +156,11 @@ pub(super) struct PeerConnection {
     pub(super) send: SendRequest<Bytes>,
     /// Drives the connection: nothing is sent or received unless this is polled.
     pub(super) connection: Connection<PeerStream, Bytes>,
-    /// The called node.
-    pub(super) door: PeerIdentity,
+    /// Identity of the remote node.
+    pub(super) server: PeerIdentity,
     /// The reason why TLS could not be used. Set if the connection is plaintext although this node prefers TLS and the
     /// peer has a certificate.
-    pub(super) clear_text: Option<String>,
+    pub(super) plaintext_reason: Option<String>,
 }
 
 /// Connects to `address` (`host:port`) with a timeout. A host name is resolved again on each attempt.
@@ -183,7 +184,7 @@ async fn try_dial(
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let Some(tls) = credentials.token.tls() else {
+    let Some(tls) = credentials.token.tls_connector() else {
         return dial_with_tokens(address, None, credentials, target).await;
     };
     let known = credentials.token.dial_hints();
@@ -210,27 +211,27 @@ async fn try_dial(
         return Err(error);
     }
     let mut dialled = dial_with_tokens(address, None, credentials, target).await?;
-    if known.get(address).speaks_tls {
+    if known.get(address).uses_tls {
         let cause = std::error::Error::source(&error).map_or_else(String::new, |cause| format!(" ({cause})"));
-        dialled.clear_text = Some(format!("{error}{cause}"));
+        dialled.plaintext_reason = Some(format!("{error}{cause}"));
     }
     Ok(dialled)
 }
 
-/// Tries each token in turn, on a separate connection, until one is accepted.
+/// Tries each cluster token in turn, on a separate connection, until one is accepted.
 async fn dial_with_tokens(
     address: &str,
     tls: Option<&Connector>,
     credentials: &Credentials,
     target: ExpectedPeer,
 ) -> Result<PeerConnection, DialError> {
-    let mut refused = None;
-    for place in credentials.token.secret_order(address) {
+    let mut rejected = None;
+    for place in credentials.token.secret_indices_to_try(address) {
         let token = credentials.token.with_only_secret(place);
         match dial_and_authenticate(address, tls, credentials, token, target).await {
             Err(error) if is_token_rejected(&error) => {
                 // Keep the first rejection: it is for the token that the operator expects to be used.
-                refused.get_or_insert(error);
+                rejected.get_or_insert(error);
             }
             Ok(dialled) => {
                 credentials
@@ -246,13 +247,13 @@ async fn dial_with_tokens(
             }
         }
     }
-    // There is at least one attempt.
-    Err(refused.unwrap_or_else(|| handshake_error(address, HandshakeError::Unproved)))
+    // At least one token was tried, so a rejection has been recorded.
+    Err(rejected.unwrap_or_else(|| handshake_error(address, HandshakeError::ServerUnauthenticated)))
 }
 
 fn is_token_rejected(error: &DialError) -> bool {
-    let refused = HandshakeError::Refused(HandshakeRejection::TokenWrong);
-    matches!(error, DialError::Handshake { source, .. } if *source == refused)
+    let rejected = HandshakeError::Refused(HandshakeRejection::TokenWrong);
+    matches!(error, DialError::Handshake { source, .. } if *source == rejected)
 }
 
 /// Returns whether a TLS handshake error shows that the peer has a certificate. A node without one closes the
@@ -281,7 +282,7 @@ async fn dial_and_authenticate(
         source,
     })?;
     let (stream, channel) = match tls {
-        None => (PeerStream::Clear(stream), None),
+        None => (PeerStream::Plaintext(stream), None),
         Some(tls) => {
             let failed = |source| DialError::Tls {
                 address: address.to_owned(),
@@ -291,7 +292,7 @@ async fn dial_and_authenticate(
             (PeerStream::Tls(Box::new(stream)), Some(channel))
         }
     };
-    let token = token.bound_to_channel(channel.as_ref());
+    let token = token.bound_to_tls_session(channel.as_ref());
     let (send, mut connection) = h2::client::Builder::new()
         .initial_window_size(WINDOW_BYTES)
         .initial_connection_window_size(WINDOW_BYTES)
@@ -322,13 +323,13 @@ async fn dial_and_authenticate(
     Ok(PeerConnection {
         send,
         connection,
-        door: PeerIdentity {
+        server: PeerIdentity {
             kind: CallerKind::Member,
             version,
             identity,
             remote,
         },
-        clear_text: None,
+        plaintext_reason: None,
     })
 }
 
@@ -443,8 +444,8 @@ async fn run_client_handshake(
     let mut buffer = BytesMut::new();
     let challenge = match next_frame(&mut body, &mut buffer).await? {
         Frame::Challenge(challenge) => challenge,
-        Frame::Refused(refused) => {
-            return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(refused)));
+        Frame::Rejected(rejected) => {
+            return Err(ClientHandshakeError::Handshake(HandshakeError::Refused(rejected)));
         }
         _ => return Err(ClientHandshakeError::Handshake(HandshakeError::NoAcceptor)),
     };
@@ -456,8 +457,8 @@ async fn run_client_handshake(
     Ok((send, version, server))
 }
 
-/// Returns whether the path exists on the peer. A server without a peer port responds to unknown paths as gRPC does:
-/// status 200 with an error in the headers.
+/// Returns whether the response comes from a peer protocol handler. A server without a peer port responds to
+/// unknown paths as gRPC does: status 200 with an error in the headers.
 pub(super) fn is_peer_response(status: StatusCode, headers: &http::HeaderMap) -> bool {
     status == StatusCode::OK && !headers.contains_key("grpc-status")
 }

@@ -18,7 +18,7 @@ pub struct Divergence {
     /// First log entry after which a difference was found.
     pub since: Index,
     /// Last log entry after which the data was equal; 0 if unknown.
-    pub equal: Index,
+    pub last_equal_index: Index,
 }
 
 impl Divergence {
@@ -28,7 +28,7 @@ impl Divergence {
             from: self.from.iter().map(|node| node.0).collect(),
             from_majority: self.from_majority,
             since: self.since.0,
-            equal: self.equal.0,
+            equal: self.last_equal_index.0,
         }
     }
 
@@ -38,12 +38,12 @@ impl Divergence {
             from: found.from.iter().copied().map(NodeId).collect(),
             from_majority: found.from_majority,
             since: Index(found.since),
-            equal: Index(found.equal),
+            last_equal_index: Index(found.equal),
         }
     }
 }
 
-/// Describes the problem and what to do about it.
+/// Describes the divergence and how an operator can resolve it.
 impl fmt::Display for Divergence {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Divergence { node, since, .. } = self;
@@ -53,21 +53,22 @@ impl fmt::Display for Divergence {
             f,
             "the data of node {node} differs from that of node {others} since log entry {since}"
         )?;
-        if self.equal > Index(0) {
-            write!(f, " (last identical at entry {})", self.equal)?;
+        if self.last_equal_index > Index(0) {
+            write!(f, " (last identical at entry {})", self.last_equal_index)?;
         }
         if self.from_majority {
             write!(
                 f,
-                ", which matches the majority: stop node {node}, run `rnacos cluster remove {node}` on another \
-                 member, move its data directory away (it may contain writes that the other nodes do not have), and \
-                 start it with RNACOS_RAFT_JOIN_ADDR set to another member"
+                "; node {node} is in the minority: stop it, run `rnacos cluster remove {node}` on another \
+                 member, move its data directory away (it may contain writes that the other nodes do not \
+                 have), and start it with RNACOS_RAFT_JOIN_ADDR set to another member"
             )
         } else {
             write!(
                 f,
-                ", and neither version has a majority: all nodes continue to serve. Start the members that are down; \
-                 if there is still no majority, see docs/operations/runbooks/data-divergence.md"
+                "; no majority of the nodes has identical data: all nodes continue to serve. Start the \
+                 members that are down; if there is still no majority, see \
+                 docs/operations/runbooks/data-divergence.md"
             )
         }
     }

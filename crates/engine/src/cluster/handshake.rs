@@ -41,26 +41,26 @@ const REJECTION_FRAME_TYPE: u8 = 4;
 /// Size of the frame header: type and length.
 const HEADER_BYTES: usize = 5;
 
-/// A handshake frame. Proofs are not verified yet.
+/// A handshake frame whose HMAC proof of the cluster token has not been verified yet.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Frame {
-    /// Nonce of the called node.
+    /// Nonce of the server.
     Challenge(Nonce),
-    /// Proof of the caller and the bytes it covers, which are not parsed yet.
+    /// The caller's HMAC proof of the cluster token, and the unparsed hello message that it covers.
     Hello(Proof, Bytes),
-    /// Proof of the called node and the bytes it covers, which are not parsed yet.
-    Answer(Proof, Bytes),
-    /// Rejection without a proof, so any process at that address could have sent it.
-    Refused(HandshakeRejection),
+    /// The server's HMAC proof of the cluster token, and the unparsed response that it covers.
+    Response(Proof, Bytes),
+    /// An unauthenticated rejection: any process at the dialled address could have sent it.
+    Rejected(HandshakeRejection),
 }
 
-/// The bytes are not a handshake frame.
+/// Error: the data is not a valid handshake frame.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct BadFrame;
 
 impl Frame {
     /// Removes the first frame from `buffer` and returns it; `None` while it is incomplete.
-    pub(super) fn take(buffer: &mut BytesMut) -> Result<Option<Frame>, BadFrame> {
+    pub(super) fn take_from_buffer(buffer: &mut BytesMut) -> Result<Option<Frame>, BadFrame> {
         let Some((head, _)) = buffer.split_first_chunk::<HEADER_BYTES>() else {
             return Ok(None);
         };
@@ -84,9 +84,9 @@ impl Frame {
         Some(match tag {
             CHALLENGE_FRAME_TYPE => Frame::Challenge(body.as_ref().try_into().ok()?),
             HELLO_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Hello(proof, bytes))?,
-            RESPONSE_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Answer(proof, bytes))?,
+            RESPONSE_FRAME_TYPE => proved().map(|(proof, bytes)| Frame::Response(proof, bytes))?,
             _ => match body.as_ref() {
-                [number] => Frame::Refused(HandshakeRejection::from_unauthenticated_code(*number)),
+                [number] => Frame::Rejected(HandshakeRejection::from_unauthenticated_code(*number)),
                 _ => return None,
             },
         })
@@ -96,10 +96,10 @@ impl Frame {
         match self {
             Frame::Challenge(nonce) => encode_frame(CHALLENGE_FRAME_TYPE, nonce, &[]),
             Frame::Hello(proof, hello) => encode_frame(HELLO_FRAME_TYPE, proof, hello),
-            Frame::Answer(proof, answer) => encode_frame(RESPONSE_FRAME_TYPE, proof, answer),
-            Frame::Refused(refused) => encode_frame(
+            Frame::Response(proof, response) => encode_frame(RESPONSE_FRAME_TYPE, proof, response),
+            Frame::Rejected(rejected) => encode_frame(
                 REJECTION_FRAME_TYPE,
-                &[refused.unauthenticated_code().unwrap_or(0)],
+                &[rejected.unauthenticated_code().unwrap_or(0)],
                 &[],
             ),
         }
@@ -116,30 +116,30 @@ fn encode_frame(tag: u8, first: &[u8], second: &[u8]) -> Bytes {
     out.freeze()
 }
 
-// ------------------------------------------------------------------ called node
+// ------------------------------------------------------------------ server side
 
-/// Result of a handshake on the called node.
+/// Result of a handshake on the server side.
 #[derive(Debug)]
 pub(super) struct HandshakeResult {
-    /// Frame to send.
+    /// The response frame to send to the caller.
     pub(super) reply: Frame,
-    /// Identity of the caller. `None` unless its proof was valid and its hello could be parsed.
+    /// Identity of the caller. `None` unless its proof of the cluster token was valid and its hello could be parsed.
     pub(super) caller: Option<(CallerKind, Identity, ExpectedPeer)>,
-    /// Index of the secret that the caller has proved, in the order of the settings. 0 if the proof was invalid.
-    pub(super) secret: usize,
+    /// Index of the configured secret with which the caller authenticated. 0 if its proof was invalid.
+    pub(super) secret_index: usize,
     /// The negotiated protocol version, or the reason for the rejection.
     pub(super) result: Result<u32, HandshakeRejection>,
 }
 
-/// Checks a hello. The proof is verified before any byte of `hello` is parsed.
-pub(super) fn verify(
+/// Verifies the caller's hello message. The proof is verified before any byte of `hello` is parsed.
+pub(super) fn verify_hello(
     token: &ClusterToken,
     server: &Identity,
     challenge: &Nonce,
     proof: &Proof,
     hello: &Bytes,
 ) -> HandshakeResult {
-    let Some(secret) = token.verify_caller_proof(challenge, hello, proof) else {
+    let Some(secret_index) = token.verify_caller_proof(challenge, hello, proof) else {
         return unauthenticated_rejection(diagnose_invalid_proof(token, challenge, proof, hello));
     };
     let Some(parsed) = pb::Hello::decode(hello.as_ref()).ok().and_then(Hello::from_proto) else {
@@ -150,15 +150,22 @@ pub(super) fn verify(
     };
     let result = check_caller_identity(kind, &parsed, server);
     HandshakeResult {
-        reply: respond(&token.with_only_secret(secret), server, challenge, hello, &result),
+        reply: build_reply(
+            &token.with_only_secret(secret_index),
+            server,
+            challenge,
+            hello,
+            &result,
+        ),
         caller: Some((kind, parsed.caller, parsed.target)),
-        secret,
+        secret_index,
         result,
     }
 }
 
-/// Creates the response to an authenticated caller. `token` contains only the secret that the caller has proved.
-pub(super) fn respond(
+/// Creates the response to an authenticated caller. `token` contains only the secret with which the caller
+/// authenticated.
+pub(super) fn build_reply(
     token: &ClusterToken,
     server: &Identity,
     challenge: &Nonce,
@@ -170,24 +177,24 @@ pub(super) fn respond(
             version: *version,
             door: Some(server.to_proto()),
         }),
-        Err(refused) => pb::answer::Body::Refused(refused.to_proto(server)),
+        Err(rejected) => pb::answer::Body::Refused(rejected.to_proto(server)),
     };
-    let answer = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
-    let proof = token.server_proof(challenge, hello, &answer);
-    Frame::Answer(proof, answer)
+    let response = Bytes::from(pb::Answer { body: Some(body) }.encode_to_vec());
+    let proof = token.server_proof(challenge, hello, &response);
+    Frame::Response(proof, response)
 }
 
-fn unauthenticated_rejection(refused: HandshakeRejection) -> HandshakeResult {
+fn unauthenticated_rejection(rejected: HandshakeRejection) -> HandshakeResult {
     HandshakeResult {
-        reply: Frame::Refused(refused.clone()),
+        reply: Frame::Rejected(rejected.clone()),
         caller: None,
-        secret: 0,
-        result: Err(refused),
+        secret_index: 0,
+        result: Err(rejected),
     }
 }
 
-/// Finds the most helpful reason for an invalid proof. An empty token is not secret, so an attacker learns nothing from
-/// the hint that one was used.
+/// Finds the most helpful reason for an invalid proof of the cluster token. An empty token is not secret, so an
+/// attacker learns nothing from the hint that an empty token was used.
 fn diagnose_invalid_proof(
     token: &ClusterToken,
     challenge: &Nonce,
@@ -227,7 +234,7 @@ fn check_caller_identity(
     };
     let theirs = match kind {
         CallerKind::Member => hello.caller.cluster_id,
-        // These callers may not know the cluster yet. If they name one, it must be this cluster.
+        // Joining nodes and CLI commands may not know the cluster ID yet. If they send one, it must match.
         CallerKind::Joiner | CallerKind::Operator => {
             hello.caller.cluster_id.or(hello.target.cluster_id).or(Some(ours))
         }
@@ -239,7 +246,7 @@ fn check_caller_identity(
             server,
         ));
     }
-    check_target(&hello.target, server)?;
+    check_expected_peer(&hello.target, server)?;
     if kind == CallerKind::Member && (hello.caller.node_id == server.node_id || hello.caller.node_id.0 == 0) {
         return Err(HandshakeRejection::SameNode(server.node_id));
     }
@@ -247,7 +254,7 @@ fn check_caller_identity(
 }
 
 /// Checks that this node is the one the caller expects.
-fn check_target(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
+fn check_expected_peer(target: &ExpectedPeer, server: &Identity) -> Result<(), HandshakeRejection> {
     if let Some(expected) = target.node_id.filter(|expected| *expected != server.node_id) {
         return Err(HandshakeRejection::OtherNode {
             expected,
@@ -267,7 +274,7 @@ fn check_target(target: &ExpectedPeer, server: &Identity) -> Result<(), Handshak
     Ok(())
 }
 
-// ------------------------------------------------------------------ caller
+// ------------------------------------------------------------------ client side
 
 /// State of the caller during a handshake.
 #[derive(Debug)]
@@ -282,13 +289,13 @@ pub(super) struct ClientHandshake {
 /// Handshake error on the caller's side.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeError {
-    /// The called node rejected this node.
+    /// The remote node rejected this node.
     #[error("the remote node rejected the connection: {0}")]
     Refused(#[source] HandshakeRejection),
     /// The server does not know the token, or does not speak the peer protocol.
     #[error("the remote server did not prove that it has the same cluster token")]
-    Unproved,
-    /// The server does not speak this protocol.
+    ServerUnauthenticated,
+    /// The server does not support the peer protocol.
     #[error(
         "the remote server does not support the peer protocol (is it the gRPC port of a node, HTTP port + 1000?)"
     )]
@@ -332,23 +339,23 @@ impl ClientHandshake {
     /// Also fails if the called node accepts this node but is not the expected one. Each side checks this
     /// independently.
     pub(super) fn verify(&self, frame: Frame) -> Result<(u32, Identity), HandshakeError> {
-        let (proof, answer) = match frame {
-            Frame::Answer(proof, answer) => (proof, answer),
-            Frame::Refused(refused) => return Err(HandshakeError::Refused(refused)),
+        let (proof, response) = match frame {
+            Frame::Response(proof, response) => (proof, response),
+            Frame::Rejected(rejected) => return Err(HandshakeError::Refused(rejected)),
             Frame::Challenge(_) | Frame::Hello(..) => return Err(HandshakeError::NoAcceptor),
         };
         if !self
             .token
-            .verify_server_proof(&self.challenge, &self.hello, &answer, &proof)
+            .verify_server_proof(&self.challenge, &self.hello, &response, &proof)
         {
-            return Err(HandshakeError::Unproved);
+            return Err(HandshakeError::ServerUnauthenticated);
         }
-        let answer = pb::Answer::decode(answer.as_ref()).map_err(|_| HandshakeError::NoAcceptor)?;
-        let welcome = match answer.body.ok_or(HandshakeError::NoAcceptor)? {
+        let response = pb::Answer::decode(response.as_ref()).map_err(|_| HandshakeError::NoAcceptor)?;
+        let welcome = match response.body.ok_or(HandshakeError::NoAcceptor)? {
             pb::answer::Body::Welcome(welcome) => welcome,
-            pb::answer::Body::Refused(refused) => {
+            pb::answer::Body::Refused(rejected) => {
                 return Err(HandshakeError::Refused(HandshakeRejection::from_proto(
-                    &refused,
+                    &rejected,
                     &self.identity,
                     &self.target,
                 )));
@@ -371,9 +378,9 @@ impl ClientHandshake {
                 node: server.node_id,
             });
         }
-        check_target(&self.target, server)?;
+        check_expected_peer(&self.target, server)?;
         match self.target.conflicting_boot(server) {
-            Some(seen) => Err(HandshakeRejection::OldCopy {
+            Some(seen) => Err(HandshakeRejection::StaleDataDirectory {
                 node: server.node_id,
                 boot: server.boot,
                 seen,

@@ -19,7 +19,7 @@ pub struct Identity {
     pub node_id: NodeId,
     /// Distinguishes successive members with the same ID: a node that has lost its data gets a new incarnation.
     pub incarnation: Incarnation,
-    /// Boot number (restart counter) within this incarnation; 0 before the first start.
+    /// Number of times the node has started on this data directory; 0 before the first start.
     pub boot: Boot,
     /// Highest feature level of the replicated state that the node's binary supports.
     pub feature_level: u32,
@@ -44,7 +44,7 @@ pub enum CallerKind {
 }
 
 impl CallerKind {
-    fn as_number(self) -> u32 {
+    fn to_wire_code(self) -> u32 {
         match self {
             CallerKind::Member => 1,
             CallerKind::Joiner => 2,
@@ -52,7 +52,7 @@ impl CallerKind {
         }
     }
 
-    fn from_number(number: u32) -> Option<CallerKind> {
+    fn from_wire_code(number: u32) -> Option<CallerKind> {
         match number {
             1 => Some(CallerKind::Member),
             2 => Some(CallerKind::Joiner),
@@ -65,7 +65,7 @@ impl CallerKind {
 /// The authenticated node at the other end of a connection, valid as long as the connection exists.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PeerIdentity {
-    /// Kind of caller. A node that was called always counts as a member.
+    /// Kind of caller. The server side of a connection always counts as a member.
     pub kind: CallerKind,
     /// The negotiated protocol version.
     pub version: u32,
@@ -80,7 +80,7 @@ pub struct PeerIdentity {
 pub struct LocalIdentity(Arc<RwLock<Arc<Identity>>>);
 
 impl LocalIdentity {
-    /// Creates the shared value from the identity known so far.
+    /// Wraps the initial identity of this node.
     pub fn new(identity: Identity) -> LocalIdentity {
         LocalIdentity(Arc::new(RwLock::new(Arc::new(identity))))
     }
@@ -99,14 +99,14 @@ impl LocalIdentity {
     }
 }
 
-/// First message of a caller, after its proof.
+/// The first handshake message of a caller. It follows the caller's proof of the cluster token.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Hello {
     /// Protocol version of the caller.
     pub(super) version: u32,
     /// Kind of caller; `None` for a kind that this version does not know.
     pub(super) kind: Option<CallerKind>,
-    /// Whether the caller's nonce has the right length. Only the proof depends on its bytes.
+    /// Whether the caller's nonce has the right length. Its bytes are only used in the HMAC.
     pub(super) has_nonce: bool,
     /// Identity of the caller.
     pub(super) caller: Identity,
@@ -117,19 +117,20 @@ pub(super) struct Hello {
 /// The node a caller expects to reach. A field that is `None` matches any node.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ExpectedPeer {
-    /// The cluster.
+    /// The expected cluster ID.
     pub cluster_id: Option<ClusterId>,
-    /// The node.
+    /// The expected node ID.
     pub node_id: Option<NodeId>,
-    /// The incarnation of the node.
+    /// The expected incarnation of the node.
     pub incarnation: Option<Incarnation>,
-    /// The newest boot of that node seen by the caller: its boot number and its random process number.
+    /// Restart counter and random process ID of the expected node's latest start that the caller has seen.
     pub newest: Option<(Boot, u64)>,
 }
 
 impl ExpectedPeer {
-    /// Returns the boot known to the caller if it is newer than this process, or belongs to another process with the
-    /// same boot number. In that case this process runs on an older copy of the data directory.
+    /// Returns this node's restart counter as the caller knows it, if it is higher than that of this process, or
+    /// belongs to another process with the same counter. In that case this process runs on an older copy of the
+    /// data directory.
     pub(super) fn conflicting_boot(&self, identity: &Identity) -> Option<Boot> {
         let (boot, process) = self.newest?;
         let is_later = boot > identity.boot || (boot == identity.boot && process != identity.process);
@@ -141,7 +142,7 @@ impl Hello {
     pub(super) fn to_proto(&self, kind: CallerKind, nonce: &[u8]) -> pb::Hello {
         pb::Hello {
             version: self.version,
-            kind: kind.as_number(),
+            kind: kind.to_wire_code(),
             nonce: Bytes::copy_from_slice(nonce),
             caller: Some(self.caller.to_proto()),
             target_cluster_id: cluster_id_bytes(self.target.cluster_id),
@@ -156,7 +157,7 @@ impl Hello {
     pub(super) fn from_proto(hello: pb::Hello) -> Option<Hello> {
         Some(Hello {
             version: hello.version,
-            kind: CallerKind::from_number(hello.kind),
+            kind: CallerKind::from_wire_code(hello.kind),
             has_nonce: hello.nonce.len() == 32,
             caller: Identity::from_proto(hello.caller?)?,
             target: ExpectedPeer {
@@ -171,7 +172,7 @@ impl Hello {
 
 impl Identity {
     /// Identity of an operator command, which is neither a node nor part of a cluster.
-    pub fn operator() -> Identity {
+    pub fn for_cli_command() -> Identity {
         Identity {
             cluster_id: None,
             node_id: NodeId(0),

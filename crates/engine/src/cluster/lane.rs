@@ -2,11 +2,11 @@
 //! after a failure.
 //!
 //! ```text
-//!          +--------- pause (50 ms .. 0.9 s, jitter) <---- failed: drop the queue, tell the core
+//!          +------- backoff (50 ms .. 0.9 s, jitter) <---- failed: drop the queue, notify the core
 //!          v                                                  ^
-//!   wait for a message (lanes on demand) --> dial, shake hands
+//!   wait for a message (on-demand lanes) --> dial, handshake
 //!          ^                                                  v
-//!          +--- idle, or the peer left: end the stream <-- carry: queue -> frames -> one HTTP/2 stream
+//!          +--- idle, or the peer left: end the stream <-- send: queue -> frames -> one HTTP/2 stream
 //! ```
 //!
 //! Each lane has its own connection, so a heartbeat never waits in a socket behind a snapshot chunk or a large append.
@@ -49,10 +49,11 @@ pub enum MessageClass {
 }
 
 impl MessageClass {
-    /// All classes.
+    /// All message classes.
     pub const ALL: [MessageClass; 3] = [MessageClass::Control, MessageClass::Log, MessageClass::Bulk];
 
-    /// Returns the class of a message. Order is preserved only within a lane; the core accepts messages in any order.
+    /// Returns the class of a message. Order is preserved only within a class; the raft core accepts messages in
+    /// any order.
     pub(super) fn for_message(message: &Message) -> MessageClass {
         match &message.body {
             Body::Append(_) | Body::Forward(_) => MessageClass::Log,
@@ -61,7 +62,7 @@ impl MessageClass {
         }
     }
 
-    fn queue_bytes(self) -> usize {
+    fn queue_bytes_max(self) -> usize {
         match self {
             MessageClass::Control => CONTROL_QUEUE_BYTES,
             MessageClass::Log => LOG_QUEUE_BYTES,
@@ -75,11 +76,10 @@ impl MessageClass {
 pub(super) struct Lane {
     pub(super) class: MessageClass,
     pub(super) queue: Queue,
-    /// Whether the lane has an authenticated connection.
+    /// Whether an authenticated connection to the peer is open.
     pub(super) connected: AtomicBool,
-    /// The reason why TLS is not used. Set while the lane is connected in plaintext although the peer has a
-    /// certificate.
-    pub(super) clear_text: Mutex<Option<String>>,
+    /// The reason why TLS is not used. Set while the connection is plaintext although the peer has a certificate.
+    pub(super) plaintext_reason: Mutex<Option<String>>,
     /// Number of connections established.
     pub(super) connects: AtomicU64,
     /// Messages written to a connection.
@@ -90,26 +90,26 @@ pub(super) struct Lane {
     pub(super) oversize: AtomicU64,
 }
 
-/// Reason why a connection of a lane ended.
+/// Reason why an outgoing peer connection ended.
 #[derive(Debug)]
-enum LaneEndReason {
-    /// All messages were sent, and the peer has left the cluster or the lane reached its idle timeout.
+enum DisconnectReason {
+    /// All messages were sent, and the peer has left the cluster or the connection reached its idle timeout.
     Finished,
     /// The connection or the stream failed, or the peer closed it.
     Broken(StreamError),
     /// The peer does not respond to pings.
-    Silent,
+    Unresponsive,
     /// The peer has a new address, or another connection to it found it unresponsive.
-    Renew,
+    Reconnect,
 }
 
 impl Lane {
     pub(super) fn new(class: MessageClass) -> Lane {
         Lane {
             class,
-            queue: Queue::new(class.queue_bytes()),
+            queue: Queue::new(class.queue_bytes_max()),
             connected: AtomicBool::new(false),
-            clear_text: Mutex::new(None),
+            plaintext_reason: Mutex::new(None),
             connects: AtomicU64::new(0),
             messages: AtomicU64::new(0),
             bytes: AtomicU64::new(0),
@@ -117,26 +117,27 @@ impl Lane {
         }
     }
 
-    /// Runs the lane. After the peer has left the cluster, the task exits once all messages were sent or
-    /// [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
+    /// Connects to the peer and sends queued messages. After the peer has left the cluster, the task exits once all
+    /// messages were sent or [`LEAVE_DRAIN_TIMEOUT`] has elapsed.
     pub(super) async fn run(self: Arc<Lane>, peer: Arc<Peer>) {
         tokio::select! {
             () = self.connection_loop(&peer) => {}
-            () = self.report_losses(&peer) => {}
+            () = self.report_lost_messages(&peer) => {}
             () = async {
-                peer.wait_until_left().await;
+                peer.wait_until_removed().await;
                 sleep(LEAVE_DRAIN_TIMEOUT).await;
             } => {}
         }
         self.connected.store(false, Ordering::Release);
-        *lock(&self.clear_text) = None;
+        *lock(&self.plaintext_reason) = None;
         self.queue.drop_all(false);
     }
 
-    /// Reports lost messages to the core: the first loss immediately, later ones at most every [`LOSS_REPORT_INTERVAL`].
-    async fn report_losses(&self, peer: &Peer) {
+    /// Reports lost messages to the raft core: the first loss immediately, later ones at most every
+    /// [`LOSS_REPORT_INTERVAL`].
+    async fn report_lost_messages(&self, peer: &Peer) {
         loop {
-            self.queue.wait_for_loss().await;
+            self.queue.wait_for_dropped_message().await;
             peer.service().on_peer_unreachable(peer.id());
             sleep(LOSS_REPORT_INTERVAL).await;
         }
@@ -146,15 +147,15 @@ impl Lane {
         let mut failures = 0;
         loop {
             if !self.stays_connected_when_idle(peer) {
-                // A failed connection attempt closes the queue. An on-demand lane retries on the next message, so the
-                // queue must accept that message.
+                // A failed connection attempt closes the queue. An on-demand connection is retried on the next
+                // message, so the queue must accept that message.
                 self.queue.open();
             }
             tokio::select! {
                 biased;
                 () = self.queue.wait_non_empty() => {}
-                () = std::future::ready(()), if self.stays_connected_when_idle(peer) && !peer.has_left() => {}
-                () = peer.wait_until_left() => return,
+                () = std::future::ready(()), if self.stays_connected_when_idle(peer) && !peer.is_removed() => {}
+                () = peer.wait_until_removed() => return,
             }
             let started = clock::now();
             let (renewal, calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
@@ -194,58 +195,58 @@ impl Lane {
         }
     }
 
-    /// Returns whether the lane stays connected while idle. This applies to the latency-critical lanes of members. All
-    /// other lanes connect on demand.
+    /// Returns whether the connection stays open while idle. This applies to latency-critical connections to
+    /// members. All others are opened on demand.
     fn stays_connected_when_idle(&self, peer: &Peer) -> bool {
         self.class != MessageClass::Bulk && !peer.is_non_member()
     }
 
-    /// Returns true if the lane ended without an error.
+    /// Sends messages on a connection until it ends. Returns true if it ended without an error.
     async fn run_connection(
         &self,
         peer: &Peer,
         dialled: PeerConnection,
         mut renewal: ReconnectSignal,
     ) -> bool {
-        let identity = dialled.door.clone();
+        let identity = dialled.server.clone();
         self.connects.fetch_add(1, Ordering::Relaxed);
         self.connected.store(true, Ordering::Release);
         self.queue.open();
         if self.class == MessageClass::Control {
             info!(peer = peer.id().0, remote = %identity.remote, "connected to peer");
             peer.service().on_peer_authenticated(&identity);
-            if let Some(why) = &dialled.clear_text {
+            if let Some(reason) = &dialled.plaintext_reason {
                 warn!(
                     peer = peer.id().0,
-                    "peer connection does not use TLS, although both nodes have a certificate: {why}"
+                    "peer connection does not use TLS, although both nodes have a certificate: {reason}"
                 );
             }
         }
         peer.clear_failure();
-        lock(&self.clear_text).clone_from(&dialled.clear_text);
+        lock(&self.plaintext_reason).clone_from(&dialled.plaintext_reason);
         let end = self.run_stream(peer, dialled, &mut renewal).await;
         self.connected.store(false, Ordering::Release);
-        *lock(&self.clear_text) = None;
+        *lock(&self.plaintext_reason) = None;
         match end {
-            LaneEndReason::Finished => return true,
-            LaneEndReason::Renew => {
+            DisconnectReason::Finished => return true,
+            DisconnectReason::Reconnect => {
                 debug!(peer = peer.id().0, class = ?self.class, "replacing peer connection")
             }
-            LaneEndReason::Silent => {
+            DisconnectReason::Unresponsive => {
                 info!(
                     peer = peer.id().0,
                     "peer is not responding to pings; reconnecting"
                 );
                 peer.reconnect();
             }
-            LaneEndReason::Broken(error) => {
+            DisconnectReason::Broken(error) => {
                 if self.class == MessageClass::Control {
                     info!(peer = peer.id().0, "lost connection to peer: {error}");
                 }
             }
         }
         // In-flight messages may be lost. Queued messages predate the failure and are dropped as well.
-        self.queue.count_lost(1);
+        self.queue.record_lost_messages(1);
         self.queue.drop_all(true);
         false
     }
@@ -255,19 +256,19 @@ impl Lane {
         peer: &Peer,
         dialled: PeerConnection,
         renewal: &mut ReconnectSignal,
-    ) -> LaneEndReason {
+    ) -> DisconnectReason {
         let PeerConnection {
             send, mut connection, ..
         } = dialled;
         let pings = connection.ping_pong();
         let write = async {
-            // Kept until the end: HTTP/2 closes a connection that has no handles left.
+            // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
             let (_send, response, mut stream) = open_stream(send, RAFT_PATH).await?;
-            let reply = watch_reply(response);
+            let reply = watch_stream_response(response);
             tokio::pin!(reply);
             tokio::select! {
                 biased;
-                result = self.write(peer, &mut stream) => result?,
+                result = self.send_queued_messages(peer, &mut stream) => result?,
                 result = &mut reply => return result,
             }
             stream.send_data(Bytes::new(), true)?;
@@ -276,35 +277,39 @@ impl Lane {
         tokio::select! {
             biased;
             result = write => match result {
-                Ok(()) => LaneEndReason::Finished,
-                Err(error) => LaneEndReason::Broken(error),
+                Ok(()) => DisconnectReason::Finished,
+                Err(error) => DisconnectReason::Broken(error),
             },
             result = &mut connection => {
-                LaneEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
+                DisconnectReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
             }
-            () = self.ping(pings) => LaneEndReason::Silent,
-            _ = renewal.changed() => LaneEndReason::Renew,
+            () = self.wait_for_ping_timeout(pings) => DisconnectReason::Unresponsive,
+            _ = renewal.changed() => DisconnectReason::Reconnect,
         }
     }
 
-    /// Sends queued messages until the peer leaves the cluster or an on-demand lane reaches its idle timeout.
-    async fn write(&self, peer: &Peer, stream: &mut SendStream<Bytes>) -> Result<(), StreamError> {
+    /// Sends queued messages until the peer leaves the cluster or an on-demand connection reaches its idle timeout.
+    async fn send_queued_messages(
+        &self,
+        peer: &Peer,
+        stream: &mut SendStream<Bytes>,
+    ) -> Result<(), StreamError> {
         let mut batch = Vec::new();
         let mut out = BytesMut::with_capacity(CHUNK_BYTES);
         loop {
-            if !self.wait_for_work(peer).await {
+            if !self.wait_for_message(peer).await {
                 return Ok(());
             }
             // Messages stay in the queue until the stream has capacity, because the queue enforces the limit.
             wait_for_send_capacity(stream, CHUNK_BYTES).await?;
-            self.queue.take(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
-            self.encode(peer, &mut batch, &mut out);
+            self.queue.take_batch(&mut batch, CHUNK_BYTES, CHUNK_MESSAGES);
+            self.encode_messages(peer, &mut batch, &mut out);
             send_all(stream, out.split().freeze(), false).await?;
         }
     }
 
-    /// Waits for a message. Returns false when the lane should end instead.
-    async fn wait_for_work(&self, peer: &Peer) -> bool {
+    /// Waits for a message. Returns false when the connection should be closed instead.
+    async fn wait_for_message(&self, peer: &Peer) -> bool {
         let idle = async {
             if self.stays_connected_when_idle(peer) {
                 std::future::pending::<()>().await;
@@ -314,17 +319,17 @@ impl Lane {
         tokio::select! {
             biased;
             () = self.queue.wait_non_empty() => true,
-            () = peer.wait_until_left() => false,
+            () = peer.wait_until_removed() => false,
             () = idle => false,
         }
     }
 
-    fn encode(&self, peer: &Peer, batch: &mut Vec<Message>, out: &mut BytesMut) {
+    fn encode_messages(&self, peer: &Peer, batch: &mut Vec<Message>, out: &mut BytesMut) {
         let messages = batch.len() as u64;
         for message in batch.drain(..) {
             if let Err(error) = wire::encode(&message, out) {
                 self.oversize.fetch_add(1, Ordering::Relaxed);
-                self.queue.count_lost(1);
+                self.queue.record_lost_messages(1);
                 error!(
                     peer = peer.id().0,
                     "failed to send message to peer; dropped it: {error}"
@@ -335,9 +340,9 @@ impl Lane {
         self.bytes.fetch_add(out.len() as u64, Ordering::Relaxed);
     }
 
-    /// Completes when a ping times out. Only the control lane sends pings: on a busy log or bulk connection, the
-    /// response may be late although the peer is healthy.
-    async fn ping(&self, pings: Option<PingPong>) {
+    /// Completes when a ping times out. Only the heartbeat connection sends pings: on a busy log or snapshot
+    /// connection, the response may be late although the peer is healthy.
+    async fn wait_for_ping_timeout(&self, pings: Option<PingPong>) {
         match (self.class, pings) {
             (MessageClass::Control, Some(pings)) => {
                 ping_until_timeout(pings, PING_INTERVAL, PING_TIMEOUT).await
@@ -354,7 +359,7 @@ impl Lane {
             () = sleep_until(until) => {}
             _ = renewal.changed() => {}
             _ = calls.changed() => {}
-            () = peer.wait_until_left() => {}
+            () = peer.wait_until_removed() => {}
         }
     }
 
@@ -381,7 +386,7 @@ pub(super) async fn ping_until_timeout(mut pings: PingPong, every: Duration, wit
 }
 
 /// The peer responds when the stream begins and when it ends. Any other response is a rejection.
-async fn watch_reply(response: ResponseFuture) -> Result<(), StreamError> {
+async fn watch_stream_response(response: ResponseFuture) -> Result<(), StreamError> {
     let response = response.await?;
     if !is_peer_response(response.status(), response.headers()) {
         return Err(StreamError::Ended);
@@ -402,9 +407,9 @@ pub(super) fn backoff(failures: u32) -> Duration {
 pub(super) fn rejection_reason(error: &DialError) -> Option<&super::rejection::HandshakeRejection> {
     match error {
         DialError::Handshake {
-            source: HandshakeError::Refused(refused),
+            source: HandshakeError::Refused(rejected),
             ..
-        } => Some(refused),
+        } => Some(rejected),
         _ => None,
     }
 }

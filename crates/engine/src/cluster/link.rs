@@ -35,7 +35,7 @@
 
 mod frame_queue;
 mod frames;
-mod links;
+mod manager;
 mod outbound;
 
 use std::fmt;
@@ -47,13 +47,13 @@ use tokio_util::sync::{CancellationToken, WaitForCancellationFuture};
 
 use super::limits::{DISTRO_QUEUE_BYTES, FORWARD_QUEUE_BYTES};
 use frame_queue::FrameQueue;
-pub(super) use links::LinkHub;
-pub use links::{LinkCounts, LinkStatus, Links};
+pub(super) use manager::LinkManager;
+pub use manager::{LinkCounts, LinkStatus, Links};
 
 pub(super) const DISTRO_PATH: &str = "/rnacos.cluster.Peer/Distro";
 pub(super) const FORWARD_PATH: &str = "/rnacos.cluster.Peer/Forward";
 
-/// Class of frames. Frames of one class share a link.
+/// The kind of traffic on a link (a bidirectional stream between two members). Each kind has its own link.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum LinkKind {
     /// Records of the service registry, which each node sends to all others.
@@ -64,7 +64,7 @@ pub enum LinkKind {
 }
 
 impl LinkKind {
-    /// All kinds.
+    /// All link kinds.
     pub const ALL: [LinkKind; 2] = [LinkKind::Distro, LinkKind::Forward];
 
     pub(super) fn from_path(path: &str) -> Option<LinkKind> {
@@ -78,7 +78,7 @@ impl LinkKind {
         }
     }
 
-    fn queue_bytes(self) -> usize {
+    fn queue_bytes_max(self) -> usize {
         match self {
             LinkKind::Distro => DISTRO_QUEUE_BYTES,
             LinkKind::Forward => FORWARD_QUEUE_BYTES,
@@ -96,12 +96,12 @@ pub struct LinkId(pub u64);
 #[error("the send queue to the peer is full, or the connection is closed")]
 pub struct FrameRejected;
 
-/// A frame that is invalid in every version, so the link can no longer be trusted.
+/// Error: a frame is invalid in every protocol version, so the link can no longer be trusted.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
 pub struct MalformedFrame(pub String);
 
-/// Receives the events of links.
+/// Receives the frames and the open and close events of links (bidirectional peer streams).
 ///
 /// These methods are called by the tasks that read the connections, concurrently for several links, so they must not
 /// block. They may call any method of [`Link`] and [`Links`], even while holding their own locks: none of those methods
@@ -138,7 +138,8 @@ pub trait LinkService: Send + Sync + fmt::Debug + 'static {
     }
 }
 
-/// A link, from `on_link_opened` to `on_link_closed`. Clones refer to the same link.
+/// Handle to a bidirectional stream to a peer, valid from `on_link_opened` to `on_link_closed`. Clones refer
+/// to the same link.
 #[derive(Clone)]
 pub struct Link(Arc<LinkState>);
 
@@ -169,13 +170,13 @@ impl Link {
             kind,
             peer,
             epoch,
-            queue: FrameQueue::new(kind.queue_bytes()),
+            queue: FrameQueue::new(kind.queue_bytes_max()),
             closing: CancellationToken::new(),
             ended: CancellationToken::new(),
         }))
     }
 
-    /// The ID of the link.
+    /// The ID of the link, unique within this process.
     pub fn id(&self) -> LinkId {
         self.0.id
     }
@@ -201,7 +202,7 @@ impl Link {
 
     /// Size of the frames that are queued but not yet written to the connection, plus a small overhead per frame.
     pub fn queued_bytes(&self) -> usize {
-        self.0.queue.bytes()
+        self.0.queue.queued_bytes()
     }
 
     /// Closes the link asynchronously. No more frames are delivered, and queued frames are dropped. The link's task
@@ -219,7 +220,7 @@ impl Link {
         self.0.closing.cancelled()
     }
 
-    fn wait_until_ended(&self) -> WaitForCancellationFuture<'_> {
+    fn wait_until_closed(&self) -> WaitForCancellationFuture<'_> {
         self.0.ended.cancelled()
     }
 }

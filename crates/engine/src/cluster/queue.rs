@@ -10,7 +10,7 @@ use tokio::sync::Notify;
 /// A queue with many writers and one reader.
 #[derive(Debug)]
 pub(super) struct Queue {
-    state: Mutex<State>,
+    state: Mutex<QueueState>,
     bytes_max: usize,
     /// Notified when the queue is no longer empty.
     filled: Notify,
@@ -21,9 +21,9 @@ pub(super) struct Queue {
 }
 
 #[derive(Debug)]
-struct State {
+struct QueueState {
     messages: VecDeque<(usize, Message)>,
-    /// Total weight of `messages` in bytes. At most `bytes_max`, except for a single larger message.
+    /// Estimated size of `messages` in bytes. At most `bytes_max`, except for a single larger message.
     bytes: usize,
     /// False while there is no connection. New messages are then dropped immediately, so that a reconnecting peer does
     /// not first receive a backlog of stale messages.
@@ -33,7 +33,7 @@ struct State {
 impl Queue {
     pub(super) fn new(bytes_max: usize) -> Queue {
         Queue {
-            state: Mutex::new(State {
+            state: Mutex::new(QueueState {
                 messages: VecDeque::new(),
                 bytes: 0,
                 open: true,
@@ -53,7 +53,7 @@ impl Queue {
             let fits = was_empty || state.bytes + weight <= self.bytes_max;
             if !state.open || !fits {
                 drop(state);
-                return self.count_lost(1);
+                return self.record_lost_messages(1);
             }
             state.bytes += weight;
             state.messages.push_back((weight, message));
@@ -66,7 +66,7 @@ impl Queue {
 
     /// Moves messages from the front to `batch`, up to about `bytes` or `count` messages, but at least one if there is
     /// any.
-    pub(super) fn take(&self, batch: &mut Vec<Message>, bytes: usize, count: usize) {
+    pub(super) fn take_batch(&self, batch: &mut Vec<Message>, bytes: usize, count: usize) {
         let mut state = self.lock();
         let mut taken = 0;
         while taken < bytes && batch.len() < count {
@@ -93,7 +93,7 @@ impl Queue {
     ///
     /// # Cancel safety
     /// Cancel safe. For a single reader only.
-    pub(super) async fn wait_for_loss(&self) {
+    pub(super) async fn wait_for_dropped_message(&self) {
         self.lost.notified().await;
     }
 
@@ -111,12 +111,12 @@ impl Queue {
             std::mem::take(&mut state.messages).len() as u64
         };
         if dropped > 0 {
-            self.count_lost(dropped);
+            self.record_lost_messages(dropped);
         }
     }
 
     /// Counts messages that were in flight on a failed connection.
-    pub(super) fn count_lost(&self, messages: u64) {
+    pub(super) fn record_lost_messages(&self, messages: u64) {
         self.dropped.fetch_add(messages, Ordering::Relaxed);
         self.lost.notify_one();
     }
@@ -125,17 +125,17 @@ impl Queue {
         self.lock().messages.is_empty()
     }
 
-    /// Total weight of the queued messages, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    /// Estimated size of the queued messages, in bytes.
+    pub(super) fn queued_bytes(&self) -> usize {
         self.lock().bytes
     }
 
     /// Total number of dropped messages.
-    pub(super) fn dropped(&self) -> u64 {
+    pub(super) fn dropped_count(&self) -> u64 {
         self.dropped.load(Ordering::Relaxed)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, State> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, QueueState> {
         self.state.lock().unwrap_or_else(|poisoned| poisoned.into_inner())
     }
 }

@@ -7,9 +7,9 @@ use super::identity::{ExpectedPeer, Identity};
 use super::limits::{ADDRESS_BYTES_MAX, VERSION, VERSION_MIN};
 use proto::cluster as pb;
 
-/// Reason why a node rejected a caller. The first variants are sent without a proof, as a number only, so any process
-/// at that address could send them. They are hints for the operator: a joining node stops and prints them, and a member
-/// retries as after any failed connection.
+/// Reason why a node rejected a caller. The first variants are sent unauthenticated, as a numeric code only, so any
+/// process at that address could send them. They are hints for the operator: a joining node stops and prints them,
+/// and a member retries as after any failed connection.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum HandshakeRejection {
     /// The called node has no token and the caller is on another machine.
@@ -29,7 +29,7 @@ pub enum HandshakeRejection {
         "the remote node requires a cluster token: set RNACOS_CLUSTER_TOKEN to the same secret on every node"
     )]
     TokenMissing,
-    /// The caller's token differs.
+    /// The caller has a different cluster token than the called node.
     #[error("cluster token mismatch: set RNACOS_CLUSTER_TOKEN to the same secret on every node")]
     TokenWrong,
     /// The caller's message does not follow the protocol.
@@ -56,9 +56,9 @@ pub enum HandshakeRejection {
     /// The called node is not part of a cluster yet.
     #[error("node {node} is not part of a cluster yet")]
     NotFormed {
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
-        /// Incarnation of the called node.
+        /// Incarnation of the called node, which identifies its data directory.
         incarnation: Incarnation,
     },
     /// The called node belongs to another cluster.
@@ -73,7 +73,7 @@ pub enum HandshakeRejection {
         ours: Option<ClusterId>,
         /// The cluster of the called node.
         theirs: Option<ClusterId>,
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
     },
     /// The called node has left the caller's cluster, because it was recovered as the only member of a new one.
@@ -88,12 +88,12 @@ pub enum HandshakeRejection {
         ours: Option<ClusterId>,
         /// The cluster of the called node.
         theirs: Option<ClusterId>,
-        /// The called node.
+        /// ID of the remote node.
         node: NodeId,
         /// The address at which the called node accepts joining nodes.
         address: String,
     },
-    /// A different node responds at that address.
+    /// A different node responds at the dialled address.
     #[error(
         "expected node {expected} at this address, found node {found}: the address was reused or is wrong"
     )]
@@ -109,11 +109,11 @@ pub enum HandshakeRejection {
          the member (rnacos cluster remove {node}) and let the node join again"
     )]
     OtherIncarnation {
-        /// The node.
+        /// ID of the remote node.
         node: NodeId,
-        /// The expected incarnation.
+        /// The incarnation (data directory ID) that the caller expected.
         expected: Incarnation,
-        /// The incarnation that responded.
+        /// The incarnation (data directory ID) of the node that responded.
         found: Incarnation,
     },
     /// The caller has the same ID as the called node.
@@ -125,33 +125,33 @@ pub enum HandshakeRejection {
          {address}, connected from {remote}. Stop the duplicate (the one that was never set up as a member) and \
          delete its data directory"
     )]
-    Twice {
+    DuplicateProcess {
         /// The node ID used by both processes.
         node: NodeId,
-        /// Boot number of the other process.
+        /// Restart counter of the other process.
         boot: Boot,
         /// The advertised address of the other process.
         address: String,
         /// The address from which the other process connects.
         remote: String,
     },
-    /// Another process has already used the boot number of the caller, or of the called node.
+    /// The caller or the called node runs on an outdated data directory: its restart counter was already used.
     #[error(
         "the data directory of node {node} is an outdated copy: the node reports start count {boot}, but previously \
          reported {seen}"
     )]
-    OldCopy {
+    StaleDataDirectory {
         /// The node that owns the data directory.
         node: NodeId,
-        /// The boot number that the node reports.
+        /// The restart counter that the node reports.
         boot: Boot,
-        /// The newest boot number seen for this node.
+        /// The highest restart counter seen for this node.
         seen: Boot,
     },
 }
 
 impl HandshakeRejection {
-    /// The reason given to a member of cluster `caller` by a node of another cluster.
+    /// Creates the rejection that a node sends to a member of a different cluster, `caller`.
     pub(super) fn for_cluster_mismatch(caller: Option<ClusterId>, server: &Identity) -> HandshakeRejection {
         let (ours, theirs, node) = (caller, server.cluster_id, server.node_id);
         if ours.is_some() && ours == server.former_cluster_id {
@@ -166,8 +166,8 @@ impl HandshakeRejection {
         HandshakeRejection::OtherCluster { ours, theirs, node }
     }
 
-    /// Returns whether the reason is that the responding node is not the listed member. Such a rejection is meaningless
-    /// if the member list is stale.
+    /// Returns whether the responding node differs from the member listed at its address. This rejection is
+    /// meaningless if the member list is stale.
     pub(super) fn is_member_mismatch(&self) -> bool {
         matches!(
             self,
@@ -176,18 +176,19 @@ impl HandshakeRejection {
     }
 
     /// Returns whether the rejection persists until an operator stops a node or changes its settings.
-    pub(super) fn needs_operator(&self) -> bool {
+    pub(super) fn needs_operator_action(&self) -> bool {
         matches!(
             self,
             HandshakeRejection::OtherCluster { .. }
                 | HandshakeRejection::LeftBehind { .. }
                 | HandshakeRejection::SameNode(_)
-                | HandshakeRejection::Twice { .. }
-                | HandshakeRejection::OldCopy { .. }
+                | HandshakeRejection::DuplicateProcess { .. }
+                | HandshakeRejection::StaleDataDirectory { .. }
         )
     }
 
-    /// The number sent without a proof. `None` for reasons that are only sent to authenticated callers.
+    /// The numeric code sent to unauthenticated callers. `None` for reasons that are only sent to
+    /// authenticated callers.
     pub(super) fn unauthenticated_code(&self) -> Option<u8> {
         match self {
             HandshakeRejection::LoopbackOnly => Some(1),
@@ -221,8 +222,8 @@ impl HandshakeRejection {
             HandshakeRejection::OtherNode { .. } => 19,
             HandshakeRejection::OtherIncarnation { .. } => 20,
             HandshakeRejection::SameNode(_) => 21,
-            HandshakeRejection::Twice { .. } => 22,
-            HandshakeRejection::OldCopy { .. } => 23,
+            HandshakeRejection::DuplicateProcess { .. } => 22,
+            HandshakeRejection::StaleDataDirectory { .. } => 23,
             HandshakeRejection::Unknown(number) => *number,
             early => early.unauthenticated_code().map_or(0, u32::from),
         };
@@ -230,18 +231,18 @@ impl HandshakeRejection {
             let known = Identity {
                 boot,
                 address: address.to_owned(),
-                ..Identity::operator()
+                ..Identity::for_cli_command()
             };
             Some(known.to_proto())
         };
         let (known, known_remote) = match self {
-            HandshakeRejection::Twice {
+            HandshakeRejection::DuplicateProcess {
                 boot,
                 address,
                 remote,
                 ..
             } => (known(*boot, address), remote.clone()),
-            HandshakeRejection::OldCopy { seen, .. } => (known(*seen, ""), String::new()),
+            HandshakeRejection::StaleDataDirectory { seen, .. } => (known(*seen, ""), String::new()),
             _ => (None, String::new()),
         };
         pb::Refused {
@@ -256,17 +257,17 @@ impl HandshakeRejection {
 
     /// Decodes the reason sent by the called node. `caller` and `target` supply the details that the response omits.
     pub(super) fn from_proto(
-        refused: &pb::Refused,
+        rejected: &pb::Refused,
         caller: &Identity,
         target: &ExpectedPeer,
     ) -> HandshakeRejection {
-        let server = refused.door.clone().and_then(Identity::from_proto);
-        let server = server.unwrap_or_else(Identity::operator);
+        let server = rejected.door.clone().and_then(Identity::from_proto);
+        let server = server.unwrap_or_else(Identity::for_cli_command);
         let (node, incarnation) = (server.node_id, server.incarnation);
-        match refused.reason {
+        match rejected.reason {
             16 => HandshakeRejection::Version {
-                min: refused.version_min,
-                max: refused.version_max,
+                min: rejected.version_min,
+                max: rejected.version_max,
             },
             17 => HandshakeRejection::NotFormed { node, incarnation },
             18 => HandshakeRejection::for_cluster_mismatch(target.cluster_id, &server),
@@ -281,9 +282,9 @@ impl HandshakeRejection {
             },
             21 => HandshakeRejection::SameNode(node),
             22 | 23 => {
-                let known = refused.known.clone().and_then(Identity::from_proto);
-                let known = known.unwrap_or_else(Identity::operator);
-                HandshakeRejection::from_boot_conflict(refused, caller, known)
+                let known = rejected.known.clone().and_then(Identity::from_proto);
+                let known = known.unwrap_or_else(Identity::for_cli_command);
+                HandshakeRejection::from_boot_conflict(rejected, caller, known)
             }
             number => match u8::try_from(number) {
                 Ok(number) => HandshakeRejection::from_unauthenticated_code(number),
@@ -294,15 +295,15 @@ impl HandshakeRejection {
 }
 
 impl HandshakeRejection {
-    fn from_boot_conflict(refused: &pb::Refused, caller: &Identity, known: Identity) -> HandshakeRejection {
-        match refused.reason {
-            22 => HandshakeRejection::Twice {
+    fn from_boot_conflict(rejected: &pb::Refused, caller: &Identity, known: Identity) -> HandshakeRejection {
+        match rejected.reason {
+            22 => HandshakeRejection::DuplicateProcess {
                 node: caller.node_id,
                 boot: known.boot,
                 address: known.address,
-                remote: refused.known_remote.chars().take(ADDRESS_BYTES_MAX).collect(),
+                remote: rejected.known_remote.chars().take(ADDRESS_BYTES_MAX).collect(),
             },
-            _ => HandshakeRejection::OldCopy {
+            _ => HandshakeRejection::StaleDataDirectory {
                 node: caller.node_id,
                 boot: caller.boot,
                 seen: known.boot,

@@ -20,7 +20,7 @@ pub trait PeerService: Send + Sync + 'static {
     /// dropped, because raft resends them.
     fn on_raft_messages(&self, from: &PeerIdentity, messages: Vec<Message>);
 
-    /// Handles a call. The caller is already authorized to make it.
+    /// Handles a unary peer request, such as a join. The caller is already authorized to send it.
     fn call<'a>(&'a self, from: &'a PeerIdentity, call: Call) -> BoxFuture<'a, CallReply>;
 
     /// Called when a message to this member may have been lost, or its connection failed.
@@ -35,24 +35,26 @@ pub trait PeerService: Send + Sync + 'static {
     /// Called when an authenticated caller was rejected. `target` is the node it expected. If a *member* of another
     /// cluster calls this address, that cluster lists this address or this node ID as its own, so a node that is about
     /// to bootstrap a cluster must not do so. A node that is already part of a cluster can ignore the event.
-    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, why: &HandshakeRejection) {
-        let _ = (caller, target, why);
+    fn on_caller_rejected(&self, caller: &PeerIdentity, target: &ExpectedPeer, reason: &HandshakeRejection) {
+        let _ = (caller, target, reason);
     }
 
-    /// Called when a member has seen boot `seen` of this node, which is newer than this process or belongs to another
-    /// process with the same boot number. This process therefore runs on an older copy of its data directory.
+    /// Called when a member has seen the restart counter `seen` for this node, which is higher than that of this
+    /// process or belongs to another process with the same counter. This process therefore runs on an older copy of
+    /// its data directory.
     fn on_stale_data_directory(&self, seen_by: NodeId, seen: Boot) {
         let _ = (seen_by, seen);
     }
 
-    /// Returns whether this node knows the current membership. While catching up, it reads old log entries, with
-    /// members that have since left or rejoined with new data. These must not trigger advice to the operator.
+    /// Returns whether this node knows the current membership. While catching up, it reads old log entries,
+    /// with members that have since left or rejoined with new data. Outdated members must not trigger
+    /// operator warnings.
     fn has_current_membership(&self) -> bool {
         true
     }
 
     /// Called when the node at a member's address has rejected this node.
-    fn on_rejected_by_peer(&self, peer: NodeId, why: &HandshakeRejection) {
-        let _ = (peer, why);
+    fn on_rejected_by_peer(&self, peer: NodeId, reason: &HandshakeRejection) {
+        let _ = (peer, reason);
     }
 }

@@ -31,7 +31,8 @@ pub(super) type Nonce = [u8; 32];
 /// An HMAC that proves knowledge of the token.
 pub(super) type Proof = [u8; 32];
 
-/// Minimum length of a token in a list. A string with a shorter part is treated as a single token.
+/// Minimum length of each cluster token in a comma-separated list. A string with a shorter part is treated as a
+/// single token.
 const LISTED_TOKEN_BYTES_MIN: usize = 8;
 
 /// Maximum number of tokens in a list. A string with more parts is treated as a single token.
@@ -43,10 +44,10 @@ const LISTED_TOKENS_MAX: usize = 4;
 pub struct ClusterToken {
     /// All accepted secrets, in the order in which they are tried. Empty without a token.
     secrets: Arc<[Arc<[u8]>]>,
-    /// Number of trailing secrets that are only alternative forms of the preceding ones.
-    other_forms: usize,
+    /// Number of entries at the end of `secrets` that are legacy forms (the unsplit list, or with quotes).
+    alternative_count: usize,
     tls: Option<Connector>,
-    known: DialHints,
+    dial_hints: DialHints,
 }
 
 impl ClusterToken {
@@ -59,9 +60,9 @@ impl ClusterToken {
         let secrets = parts.into_iter().chain(whole);
         ClusterToken {
             secrets: secrets.map(|secret| secret.as_bytes().into()).collect(),
-            other_forms: usize::from(is_list),
+            alternative_count: usize::from(is_list),
             tls: None,
-            known: DialHints::default(),
+            dial_hints: DialHints::default(),
         }
     }
 
@@ -82,7 +83,7 @@ impl ClusterToken {
     }
 
     /// Creates the token of a CLI command from the settings. Blocks on disk I/O.
-    pub fn for_command(settings: &settings::Cluster) -> ClusterToken {
+    pub fn for_cli_command(settings: &settings::Cluster) -> ClusterToken {
         ClusterToken::from_settings(settings, settings.peer_tls.as_ref().map(Connector::for_command))
     }
 
@@ -93,7 +94,7 @@ impl ClusterToken {
         ClusterToken { tls, ..new }.with_quoted_form(quoted)
     }
 
-    /// Adds the form in which earlier versions read a quoted token.
+    /// Also accepts the token with its surrounding quotes, which earlier versions treated as part of it.
     fn with_quoted_form(self, quoted: Option<&str>) -> ClusterToken {
         let Some(quoted) = quoted else {
             return self;
@@ -101,12 +102,12 @@ impl ClusterToken {
         let secrets = self.secrets.iter().cloned().chain([quoted.as_bytes().into()]);
         ClusterToken {
             secrets: secrets.collect(),
-            other_forms: self.other_forms + 1,
+            alternative_count: self.alternative_count + 1,
             ..self
         }
     }
 
-    /// No token: only nodes on the same machine are accepted.
+    /// Creates an empty token, with which only nodes on the same machine are accepted.
     pub fn unset() -> ClusterToken {
         ClusterToken::default()
     }
@@ -117,29 +118,29 @@ impl ClusterToken {
     }
 
     /// Number of tokens. More than one during token rotation.
-    pub fn count(&self) -> usize {
-        self.secrets.len() - self.other_forms
+    pub fn secret_count(&self) -> usize {
+        self.secrets.len() - self.alternative_count
     }
 
     /// Returns whether the token at this index is being rotated out.
     pub(super) fn is_being_rotated_out(&self, place: usize) -> bool {
-        (1..self.count()).contains(&place)
+        (1..self.secret_count()).contains(&place)
     }
 
     /// Opens TLS connections to other nodes; `None` for connections without TLS.
-    pub(super) fn tls(&self) -> Option<&Connector> {
+    pub(super) fn tls_connector(&self) -> Option<&Connector> {
         self.tls.as_ref()
     }
 
-    /// The dial hints for the addresses of other nodes.
+    /// Cache of the TLS support and the accepted token of each peer address.
     pub(super) fn dial_hints(&self) -> &DialHints {
-        &self.known
+        &self.dial_hints
     }
 
     /// Indices of the secrets, in the order in which to try them at this address. A token that is being rotated out
     /// never comes first: the node may have restarted with the new one since the last connection.
-    pub(super) fn secret_order(&self, address: &str) -> Vec<usize> {
-        let accepted = self.known.get(address).secret;
+    pub(super) fn secret_indices_to_try(&self, address: &str) -> Vec<usize> {
+        let accepted = self.dial_hints.get(address).secret_index;
         let first = if self.is_being_rotated_out(accepted) {
             0
         } else {
@@ -150,23 +151,23 @@ impl ClusterToken {
         order
     }
 
-    /// A token with only one of the secrets.
+    /// Returns a copy of the token that contains only the secret at this index.
     pub(super) fn with_only_secret(&self, place: usize) -> ClusterToken {
         ClusterToken {
             secrets: self.secrets.get(place).cloned().into_iter().collect(),
-            other_forms: 0,
+            alternative_count: 0,
             ..self.clone()
         }
     }
 
     /// Returns a token whose proofs are only valid within one TLS session, so that a man in the middle cannot relay
     /// them. Has no effect without a token.
-    pub(super) fn bound_to_channel(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
+    pub(super) fn bound_to_tls_session(&self, channel: Option<&ChannelBinding>) -> ClusterToken {
         let Some(channel) = channel else {
             return self.clone();
         };
         let bind = |secret: &Arc<[u8]>| {
-            let bound = mac(secret, CHANNEL_LABEL, channel, &[], &[])
+            let bound = handshake_hmac(secret, CHANNEL_LABEL, channel, &[], &[])
                 .finalize()
                 .into_bytes();
             bound.as_slice().into()
@@ -177,9 +178,9 @@ impl ClusterToken {
         }
     }
 
-    /// Computes the caller's proof with the first secret.
+    /// Computes the caller's HMAC proof of the cluster token, using the first secret.
     pub(super) fn caller_proof(&self, challenge: &Nonce, hello: &[u8]) -> Proof {
-        mac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
+        handshake_hmac(self.first_secret(), CALLER_LABEL, challenge, hello, &[])
             .finalize()
             .into_bytes()
             .into()
@@ -193,7 +194,7 @@ impl ClusterToken {
         proof: &Proof,
     ) -> Option<usize> {
         let is_proved = |secret: &[u8]| {
-            mac(secret, CALLER_LABEL, challenge, hello, &[])
+            handshake_hmac(secret, CALLER_LABEL, challenge, hello, &[])
                 .verify_slice(proof)
                 .is_ok()
         };
@@ -203,9 +204,10 @@ impl ClusterToken {
         self.secrets.iter().position(|secret| is_proved(secret))
     }
 
-    /// Computes the called node's proof with the first secret. `hello` contains the caller's nonce.
-    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Proof {
-        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
+    /// Computes the called node's HMAC proof of the cluster token with the first secret. `hello` contains the
+    /// caller's nonce.
+    pub(super) fn server_proof(&self, challenge: &Nonce, hello: &[u8], response: &[u8]) -> Proof {
+        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .finalize()
             .into_bytes()
             .into()
@@ -217,10 +219,10 @@ impl ClusterToken {
         &self,
         challenge: &Nonce,
         hello: &[u8],
-        answer: &[u8],
+        response: &[u8],
         proof: &Proof,
     ) -> bool {
-        mac(self.first_secret(), SERVER_LABEL, challenge, hello, answer)
+        handshake_hmac(self.first_secret(), SERVER_LABEL, challenge, hello, response)
             .verify_slice(proof)
             .is_ok()
     }
@@ -232,7 +234,13 @@ impl ClusterToken {
     }
 }
 
-fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8]) -> Hmac<Sha256> {
+fn handshake_hmac(
+    key: &[u8],
+    label: &[u8],
+    challenge: &Nonce,
+    hello: &[u8],
+    response: &[u8],
+) -> Hmac<Sha256> {
     let mut mac =
         Hmac::<Sha256>::new_from_slice(key).unwrap_or_else(|_| unreachable!("HMAC accepts any key length"));
     mac.update(label);
@@ -240,8 +248,8 @@ fn mac(key: &[u8], label: &[u8], challenge: &Nonce, hello: &[u8], answer: &[u8])
     // The lengths come first, so that different inputs never produce the same bytes.
     mac.update(&(hello.len() as u64).to_be_bytes());
     mac.update(hello);
-    mac.update(&(answer.len() as u64).to_be_bytes());
-    mac.update(answer);
+    mac.update(&(response.len() as u64).to_be_bytes());
+    mac.update(response);
     mac
 }
 
@@ -299,16 +307,16 @@ mod tests {
         assert!(!is_proof(&ClusterToken::new("another"), &nonce, b"hello", &proof));
         assert!(!is_proof(&ClusterToken::unset(), &nonce, b"hello", &proof));
         let (here, there) = (
-            token.bound_to_channel(Some(&[1; 32])),
-            token.bound_to_channel(Some(&[2; 32])),
+            token.bound_to_tls_session(Some(&[1; 32])),
+            token.bound_to_tls_session(Some(&[2; 32])),
         );
         let bound = here.caller_proof(&nonce, b"hello");
         assert!(is_proof(&here, &nonce, b"hello", &bound));
         assert!(!is_proof(&there, &nonce, b"hello", &bound), "of another channel");
         assert!(!is_proof(&token, &nonce, b"hello", &bound));
-        let answer = token.server_proof(&nonce, b"hello", b"welcome");
-        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &answer));
-        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &answer));
+        let response = token.server_proof(&nonce, b"hello", b"welcome");
+        assert!(token.verify_server_proof(&nonce, b"hello", b"welcome", &response));
+        assert!(!token.verify_server_proof(&nonce, b"hellow", b"elcome", &response));
     }
 
     #[test]
@@ -342,24 +350,24 @@ mod tests {
         }
         assert!(secrets("").is_empty());
         let quoted = ClusterToken::new("a-secret").with_quoted_form(Some("'a-secret'"));
-        assert_eq!((quoted.count(), quoted.secret_order("a:1")), (1, vec![0, 1]));
+        assert_eq!((quoted.secret_count(), quoted.secret_indices_to_try("a:1")), (1, vec![0, 1]));
         let counts = ["new-secret,old-secret", "new-secret,", "a-secret", ""]
-            .map(|text| ClusterToken::new(text).count());
+            .map(|text| ClusterToken::new(text).secret_count());
         assert_eq!(counts, [2, 1, 1, 0]);
     }
 
     #[test]
     fn accepted_token_is_tried_first_unless_rotated_out() {
         let token = ClusterToken::new("new-secret,old-secret");
-        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
         token.dial_hints().record_accepted_secret("a:1", 1);
-        assert_eq!(token.secret_order("a:1"), [0, 1, 2]);
+        assert_eq!(token.secret_indices_to_try("a:1"), [0, 1, 2]);
         token.dial_hints().record_accepted_secret("a:1", 2);
         assert_eq!(
-            (token.secret_order("a:1"), token.secret_order("b:1")),
+            (token.secret_indices_to_try("a:1"), token.secret_indices_to_try("b:1")),
             (vec![2, 0, 1], vec![0, 1, 2])
         );
-        assert_eq!(ClusterToken::unset().secret_order("a:1"), [0]);
+        assert_eq!(ClusterToken::unset().secret_indices_to_try("a:1"), [0]);
     }
 
     #[test]

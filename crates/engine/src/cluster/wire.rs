@@ -25,8 +25,8 @@ use storage::codec::{self, CodecError};
 use super::limits::FRAME_BYTES_MAX;
 pub(super) use conversions::{
     change_from_proto, change_to_proto, configuration_from_proto, configuration_to_proto,
-    entry_id_from_proto, entry_id_to_proto, member_from_proto, member_to_proto, refusal_from_proto,
-    refusal_to_proto, space_from_number, space_to_number,
+    disk_space_level_from_proto, disk_space_level_to_proto, entry_id_from_proto, entry_id_to_proto,
+    member_from_proto, member_to_proto, refusal_from_proto, refusal_to_proto,
 };
 use proto::cluster as pb;
 
@@ -49,12 +49,12 @@ pub enum EncodeError {
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum DecodeError {
     /// A well-formed message of an unknown kind, probably from a newer version. It should be ignored and counted.
-    #[error("this version does not support the message type")]
+    #[error("this server version does not support the raft message type")]
     Unknown,
-    /// The data is invalid in every version, so the stream can no longer be trusted.
+    /// The data is invalid in every protocol version, so the stream can no longer be trusted.
     #[error("{0}")]
     Malformed(&'static str),
-    /// The head is not a protobuf message.
+    /// The frame header is not a valid protobuf message.
     #[error("invalid message header: {0}")]
     Head(#[from] prost::DecodeError),
     /// A log entry is corrupt.
@@ -62,8 +62,8 @@ pub enum DecodeError {
     Entry(#[from] CodecError),
 }
 
-/// The size counted against limits: the payload plus a fixed overhead.
-pub fn weight_bytes(message: &Message) -> usize {
+/// The size of a message as counted against queue limits: the payload plus a fixed overhead.
+pub fn estimated_size_bytes(message: &Message) -> usize {
     let payload = match &message.body {
         Body::Append(append) => append.entries.iter().map(Entry::size_bytes).sum(),
         Body::Snapshot(chunk) => chunk.data.len() + 64 * chunk.meta.configuration.members.len(),
@@ -82,7 +82,7 @@ pub fn weight_bytes(message: &Message) -> usize {
 /// [`EncodeError::TooLarge`]; `out` is left unchanged.
 pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> {
     let start = out.len();
-    out.reserve(weight_bytes(message));
+    out.reserve(estimated_size_bytes(message));
     out.put_bytes(0, 2 * LENGTH_BYTES);
     let head = message::to_proto(message);
     let head_bytes = head.encoded_len();
@@ -113,11 +113,11 @@ pub fn encode(message: &Message, out: &mut BytesMut) -> Result<(), EncodeError> 
 pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
     let (length, rest) = frame
         .split_first_chunk::<LENGTH_BYTES>()
-        .ok_or(DecodeError::Malformed("the frame has no header"))?;
+        .ok_or(DecodeError::Malformed("the raft message frame has no header"))?;
     let (head, tail) = rest
         .split_at_checked(u32::from_be_bytes(*length) as usize)
-        .ok_or(DecodeError::Malformed("the header is longer than its frame"))?;
-    check_size(head)?;
+        .ok_or(DecodeError::Malformed("the raft message header is longer than its frame"))?;
+    check_header_size(head)?;
     let head = pb::Message::decode(head)?;
     let carries_tail = matches!(
         head.body,
@@ -134,16 +134,17 @@ pub fn decode(frame: &[u8]) -> Result<Message, DecodeError> {
 /// need 590 MB.
 const REPEATED_VALUES_MAX: usize = 65_536;
 
-/// Maximum size of the head in a message without proposals. The largest one sent (65,536 reader IDs) is 0.7 MiB.
+/// Maximum size of the protobuf header of a message without proposals. The largest header sent (65,536 reader
+/// IDs) is 0.7 MiB.
 const HEAD_BYTES_MAX: usize = 4 << 20;
 
-/// Protobuf field number of forwarded proposals, whose payloads are in the head.
+/// Protobuf field number of forwarded proposals, whose payloads are in the protobuf header.
 const FORWARD_FIELD: u32 = 26;
 /// Field numbers of the message bodies known to this version. Other fields are skipped without being parsed.
 const BODY_FIELDS: std::ops::RangeInclusive<u32> = 16..=31;
 
-/// Estimates the memory needed for a head before it is parsed.
-fn check_size(head: &[u8]) -> Result<(), DecodeError> {
+/// Rejects a protobuf header that would need too much memory, before it is parsed.
+fn check_header_size(head: &[u8]) -> Result<(), DecodeError> {
     let mut rest = head;
     while !rest.is_empty() {
         let (number, kind) = decode_key(&mut rest)?;
@@ -153,7 +154,7 @@ fn check_size(head: &[u8]) -> Result<(), DecodeError> {
         }
         let length = usize::try_from(decode_varint(&mut rest)?).unwrap_or(usize::MAX);
         let (body, after) = rest.split_at_checked(length).ok_or(DecodeError::Malformed(
-            "the message body is longer than the header that contains it",
+            "the length of the raft message body exceeds the enclosing protobuf message",
         ))?;
         if number != FORWARD_FIELD && body.len() > HEAD_BYTES_MAX {
             return Err(DecodeError::Malformed(
@@ -173,7 +174,7 @@ fn check_repeated_value_count(mut body: &[u8]) -> Result<(), DecodeError> {
         skip_field(kind, number, &mut body, DecodeContext::default())?;
         values += 1;
         if values > REPEATED_VALUES_MAX {
-            return Err(DecodeError::Malformed("too many values in one message"));
+            return Err(DecodeError::Malformed("the raft message has too many repeated field values"));
         }
     }
     Ok(())
@@ -226,7 +227,7 @@ impl MessageFrameDecoder {
     fn missing_bytes(&self) -> Result<usize, DecodeError> {
         match self.partial.first_chunk::<LENGTH_BYTES>() {
             None => Ok(LENGTH_BYTES - self.partial.len()),
-            Some(length) => Ok(LENGTH_BYTES + checked_length(length)? - self.partial.len()),
+            Some(length) => Ok(LENGTH_BYTES + parse_frame_length(length)? - self.partial.len()),
         }
     }
 }
@@ -238,13 +239,13 @@ fn split_frame(bytes: &[u8]) -> Result<Option<FrameAndRest<'_>>, DecodeError> {
     let Some((length, rest)) = bytes.split_first_chunk::<LENGTH_BYTES>() else {
         return Ok(None);
     };
-    Ok(rest.split_at_checked(checked_length(length)?))
+    Ok(rest.split_at_checked(parse_frame_length(length)?))
 }
 
-fn checked_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
+fn parse_frame_length(length: &[u8; LENGTH_BYTES]) -> Result<usize, DecodeError> {
     let length = u32::from_be_bytes(*length) as usize;
     if length > FRAME_BYTES_MAX {
-        return Err(DecodeError::Malformed("the frame exceeds 16 MiB"));
+        return Err(DecodeError::Malformed("the raft message frame exceeds 16 MiB"));
     }
     Ok(length)
 }

@@ -19,12 +19,12 @@ use domain::state::{self, ApplyError, State};
 /// entries of at least 64 bytes each, so the queue cannot fill up.
 const APPLIER_QUEUE_MAX: usize = (32 << 20) / Entry::OVERHEAD_BYTES;
 
-/// A task for the applier.
+/// A task for the thread that applies committed entries to the state machine.
 #[derive(Debug)]
 pub(super) enum ApplierTask {
     Apply(Vec<Entry>),
     Install(SnapshotMeta),
-    MakeSnapshot,
+    CreateSnapshot,
     Compact,
 }
 
@@ -36,10 +36,11 @@ pub(super) struct Applier {
 }
 
 /// Dependencies of the applier thread.
-pub(super) struct ApplierParts {
+pub(super) struct ApplierParams {
     pub(super) state: State,
     pub(super) snapshots: Snapshots,
-    /// Session of this process. Only operations of this session have their writers on this node.
+    /// Write session of this process, which deduplicates proposals. Only its operations have callers waiting on
+    /// this node.
     pub(super) session: OperationId,
     pub(super) applied: watch::Sender<Index>,
     pub(super) events: mpsc::Sender<NodeEvent>,
@@ -50,9 +51,9 @@ pub(super) struct ApplierParts {
 }
 
 impl Applier {
-    pub(super) fn start(parts: ApplierParts) -> std::io::Result<Applier> {
+    pub(super) fn start(parts: ApplierParams) -> std::io::Result<Applier> {
         let (work, queue) = mpsc::channel(APPLIER_QUEUE_MAX);
-        let worker = Worker {
+        let worker = ApplierWorker {
             parts,
             bytes_since_compaction: 0,
             compacted: Index(0),
@@ -69,7 +70,7 @@ impl Applier {
     }
 
     /// Weak reference to the queue, for measuring its length.
-    pub(super) fn queue(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
+    pub(super) fn weak_sender(&self) -> Option<mpsc::WeakSender<ApplierTask>> {
         self.work.as_ref().map(mpsc::Sender::downgrade)
     }
 
@@ -95,18 +96,18 @@ impl Applier {
     }
 }
 
-struct Worker {
-    parts: ApplierParts,
+struct ApplierWorker {
+    parts: ApplierParams,
     bytes_since_compaction: usize,
     /// The last compaction index that was reported to the node loop.
     compacted: Index,
-    /// True while a thread syncs the state for a compaction. A second one would only wait for the first.
+    /// True while a thread syncs the state for a compaction. A second thread would only wait for the first.
     syncing: Arc<AtomicBool>,
-    /// True while a thread creates a snapshot. A second one would only slow down the first.
+    /// True while a thread creates a snapshot. A second thread would only slow down the first.
     snapshotting: Arc<AtomicBool>,
 }
 
-impl Worker {
+impl ApplierWorker {
     /// Reports a panic (a failed assertion in the state machine) like any other failure. Otherwise a leader whose
     /// applier has died would keep committing writes and never respond to them.
     fn run_catching_panics(self, queue: mpsc::Receiver<ApplierTask>) {
@@ -134,7 +135,8 @@ impl Worker {
         if let Err(error) = self.parts.state.sync() {
             tracing::error!(
                 %error,
-                "failed to sync the state before shutdown: the last log entries will be reapplied at the next start"
+                "failed to sync the state machine to disk before shutdown: the last log entries will be \
+                 reapplied at the next start"
             );
         }
     }
@@ -161,15 +163,15 @@ impl Worker {
         match work {
             ApplierTask::Apply(entries) => self.apply_batch(&entries)?,
             ApplierTask::Install(meta) => self.install_snapshot(meta)?,
-            ApplierTask::MakeSnapshot => self.create_snapshot(),
-            ApplierTask::Compact if self.is_corrupt() => {}
+            ApplierTask::CreateSnapshot => self.create_snapshot(),
+            ApplierTask::Compact if self.is_state_corrupt() => {}
             ApplierTask::Compact => self.sync_for_compaction(),
         }
         Ok(())
     }
 
-    /// The log of a corrupt state is not compacted, because it may be able to rebuild that state.
-    fn is_corrupt(&self) -> bool {
+    /// Whether the state machine data is corrupt. The log is then not compacted, since it may be needed for a rebuild.
+    fn is_state_corrupt(&self) -> bool {
         self.parts.state.tables().verifier().is_state_damaged()
     }
 
@@ -190,19 +192,20 @@ impl Worker {
         if !batch.events.is_empty() {
             (self.parts.on_change)(batch.events);
         }
-        // This must precede the responses to writers, so that a writer can read its own write.
+        // The applied index is published before writers get their responses, so that a writer can read its
+        // own write.
         self.parts.applied.send_replace(last.index());
-        // The loop responds to the writers, since it runs among their tasks and can wake them without system calls.
-        // This thread would need one system call per response, to wake a sleeping worker thread.
+        // The node loop responds to the writers, since it runs among their tasks and can wake them without system
+        // calls. This thread would need one system call per response, to wake a sleeping worker thread.
         self.send_event(NodeEvent::Applied {
             index: last.index(),
             outcomes,
         });
         self.bytes_since_compaction += entries.iter().map(Entry::size_bytes).sum::<usize>();
         if self.bytes_since_compaction >= self.parts.compact_every_bytes / COMPACTIONS_PER_SYNC_INTERVAL
-            && !self.is_corrupt()
+            && !self.is_state_corrupt()
         {
-            self.compact();
+            self.allow_log_compaction();
         }
         Ok(())
     }
@@ -210,7 +213,7 @@ impl Worker {
     /// Allows log compaction up to the index that the state has stored durably. Under load that index advances on its
     /// own, since rows are stored in large batches. The state is synced explicitly only if the index has not advanced
     /// for a long time.
-    fn compact(&mut self) {
+    fn allow_log_compaction(&mut self) {
         let durable = self.parts.state.tables().durable_position().id.index;
         if durable > self.compacted {
             (self.compacted, self.bytes_since_compaction) = (durable, 0);
@@ -235,11 +238,11 @@ impl Worker {
                 let event = match tables.sync() {
                     Ok(synced) => NodeEvent::Compact(synced.id.index),
                     // The log is not compacted because of low disk space, which `storage` reports.
-                    Err(StorageError::NoRoom(_)) => {
+                    Err(StorageError::InsufficientSpace(_)) => {
                         syncing.store(false, Ordering::Release);
                         return;
                     }
-                    Err(error) => NodeEvent::Failed(format!("failed to sync the state: {error}")),
+                    Err(error) => NodeEvent::Failed(format!("failed to sync the state machine to disk: {error}")),
                 };
                 syncing.store(false, Ordering::Release);
                 // The send fails if the loop has exited, in which case no compaction is needed.
@@ -249,7 +252,8 @@ impl Worker {
             self.syncing.store(false, Ordering::Release);
             tracing::warn!(
                 %error,
-                "failed to start the state sync thread, so log compaction is delayed; will retry"
+                "failed to start the thread that syncs the state machine to disk, so log compaction is \
+                 delayed; will retry"
             );
         }
     }
@@ -279,7 +283,7 @@ impl Worker {
         let mut is_logged = false;
         while !self.parts.events.is_closed() {
             let no_room = match self.parts.state.install_snapshot(&self.parts.snapshots, meta) {
-                Err(ApplyError::Storage(StorageError::NoRoom(no_room))) => no_room,
+                Err(ApplyError::Storage(StorageError::InsufficientSpace(no_room))) => no_room,
                 installed => return installed.map(Some).map_err(|fault| fault.to_string()),
             };
             if !std::mem::replace(&mut is_logged, true) {
@@ -302,13 +306,13 @@ impl Worker {
         }
         let snapshotting = self.snapshotting.clone();
         let view = self.parts.state.tables().view();
-        let configuration = self.parts.state.configuration();
+        let configuration = self.parts.state.raft_configuration();
         let snapshots = self.parts.snapshots.clone();
         let events = self.parts.events.clone();
         let spawned = std::thread::Builder::new()
             .name("snapshot".into())
             .spawn(move || {
-                let made = match snapshots.create_from_view(&view, &configuration) {
+                let created = match snapshots.create_from_view(&view, &configuration) {
                     Ok(meta) => Some(meta),
                     Err(error) => {
                         tracing::error!(
@@ -318,9 +322,10 @@ impl Worker {
                         None
                     }
                 };
-                // This must precede the report, since the core may request the next snapshot immediately.
+                // The flag is cleared before the result is reported, since the raft core may request the next
+                // snapshot immediately.
                 snapshotting.store(false, Ordering::Release);
-                drop(events.blocking_send(NodeEvent::SnapshotMade(made)));
+                drop(events.blocking_send(NodeEvent::SnapshotCreated(created)));
             });
         if let Err(error) = spawned {
             tracing::error!(
@@ -328,7 +333,7 @@ impl Worker {
                 "failed to start the snapshot thread; will retry when a snapshot is needed"
             );
             self.snapshotting.store(false, Ordering::Release);
-            self.send_event(NodeEvent::SnapshotMade(None));
+            self.send_event(NodeEvent::SnapshotCreated(None));
         }
     }
 
@@ -340,7 +345,7 @@ impl Worker {
 /// Number of times per `compact_every_bytes` that the log may be compacted.
 const COMPACTIONS_PER_SYNC_INTERVAL: usize = 8;
 
-/// Interval at which a full volume is polled for the free space that a snapshot install needs.
+/// Interval at which free disk space is checked while a snapshot is waiting to be installed.
 const FREE_SPACE_POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// Number of entries after which no more committed ranges are added to an apply batch.

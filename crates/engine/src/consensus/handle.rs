@@ -7,14 +7,15 @@ use raft::{Change, EntryId, Index, NodeId, ReadId, Refusal};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::Instant;
 
-use super::pending::{OperationTicket, PendingOperations};
+use super::pending::{PendingOperationId, PendingOperations};
 use super::queues::{QueueGauges, QueueLengths, queued_count};
 use super::status::NodeStatus;
 use domain::model::OperationId;
 use domain::seeded::{self, Bug};
 use domain::state::{Author, Command, Outcome};
 
-/// Maximum number of proposals, reads and control requests queued for the loop. Additional ones are rejected.
+/// Maximum number of proposals, reads and membership or leadership requests queued for the raft loop. Additional
+/// ones are rejected.
 pub(crate) const REQUESTS_MAX: usize = 65_536;
 
 /// Timeout of a reader's first ReadIndex round, after which it retries under a new ID. If the queried leader dies, the
@@ -67,19 +68,19 @@ pub enum ReadError {
 
 /// A request to the node loop.
 #[derive(Debug)]
-pub(crate) enum Request {
-    Propose(OperationTicket),
+pub(crate) enum NodeRequest {
+    Propose(PendingOperationId),
     Read {
         id: ReadId,
-        answer: oneshot::Sender<Result<Index, Refusal>>,
+        reply: oneshot::Sender<Result<Index, Refusal>>,
     },
     Change {
         change: Change,
-        answer: oneshot::Sender<Result<EntryId, Refusal>>,
+        reply: oneshot::Sender<Result<EntryId, Refusal>>,
     },
     Transfer {
         to: Option<NodeId>,
-        answer: oneshot::Sender<Refusal>,
+        reply: oneshot::Sender<Refusal>,
     },
     Compact,
 }
@@ -87,22 +88,22 @@ pub(crate) enum Request {
 /// Handle to the node loop. Cheap to clone.
 #[derive(Clone, Debug)]
 pub struct Handle {
-    pub(crate) shared: Arc<Shared>,
+    pub(crate) shared: Arc<HandleState>,
 }
 
 #[derive(Debug)]
-pub(crate) struct Shared {
-    pub(crate) requests: mpsc::Sender<Request>,
+pub(crate) struct HandleState {
+    pub(crate) requests: mpsc::Sender<NodeRequest>,
     pub(crate) pending: Arc<PendingOperations>,
-    /// ID of the newest reader. The first one follows [`super::pending::first_id`].
+    /// ID of the most recent linearizable read. IDs start after [`super::pending::request_id_base`].
     pub(crate) reads: AtomicU64,
-    /// Session of this process, from which operation IDs are derived.
+    /// Write session of this process, from which the IDs that deduplicate proposals are derived.
     pub(crate) session: OperationId,
     pub(crate) status: watch::Receiver<Arc<NodeStatus>>,
     /// Highest index that the local state has applied.
     pub(crate) applied: watch::Receiver<Index>,
-    /// True once the session of this process is applied. Nothing else may be proposed until then, because the state
-    /// would not accept its operation ID.
+    /// True once the log entry that opens this process's write session is applied. Nothing else may be proposed
+    /// until then, because the state machine would not accept its operation ID.
     pub(crate) session_open: watch::Receiver<bool>,
     pub(crate) gauges: QueueGauges,
 }
@@ -147,7 +148,7 @@ impl Handle {
         deadline: Instant,
     ) -> Result<Outcome, ProposeError> {
         self.wait_for_session(deadline).await?;
-        let essential = command.frees_space();
+        let essential = command.is_allowed_on_full_disk();
         let session = self.shared.session;
         let (ticket, outcome) = self.shared.pending.register(essential, |counter, watermark| {
             command.encode_with_access_revision(
@@ -157,20 +158,20 @@ impl Handle {
                 watermark,
             )
         })?;
-        let cancelled = AbandonGuard {
+        let cancelled = PendingOperationGuard {
             pending: &self.shared.pending,
             ticket: Some(ticket),
         };
-        match self.shared.requests.try_send(Request::Propose(ticket)) {
+        match self.shared.requests.try_send(NodeRequest::Propose(ticket)) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => return Err(ProposeError::Overloaded),
             Err(mpsc::error::TrySendError::Closed(_)) => return Err(ProposeError::Stopping),
         }
-        let Ok(answer) = tokio::time::timeout_at(deadline, outcome).await else {
+        let Ok(response) = tokio::time::timeout_at(deadline, outcome).await else {
             return Err(cancelled.abandon_operation());
         };
         cancelled.disarm();
-        answer.unwrap_or(Err(ProposeError::Unknown))
+        response.unwrap_or(Err(ProposeError::Unknown))
     }
 
     /// For dry runs: rejects a command that is too large, or for which this node has too little disk space.
@@ -184,7 +185,7 @@ impl Handle {
         }
         match self.status().space {
             raft::DiskSpaceLevel::Ample => Ok(()),
-            raft::DiskSpaceLevel::Low if command.frees_space() => Ok(()),
+            raft::DiskSpaceLevel::Low if command.is_allowed_on_full_disk() => Ok(()),
             raft::DiskSpaceLevel::Low | raft::DiskSpaceLevel::Critical => Err(ProposeError::LowOnSpace),
         }
     }
@@ -201,12 +202,12 @@ impl Handle {
         let mut timeout = READ_INDEX_ROUND_TIMEOUT;
         loop {
             let round_ends = deadline.min(crate::clock::now() + timeout);
-            match tokio::time::timeout_at(round_ends, self.read_round()).await {
+            match tokio::time::timeout_at(round_ends, self.run_read_index_round()).await {
                 Ok(Ok(index)) => {
                     return self.wait_applied(index, deadline).await;
                 }
-                Ok(Err(ReadRoundError::Failed(error))) => return Err(error),
-                Ok(Err(ReadRoundError::Again)) => {
+                Ok(Err(ReadIndexRoundError::Failed(error))) => return Err(error),
+                Ok(Err(ReadIndexRoundError::Retry)) => {
                     // No leader is known. Wait for a status change instead of retrying in a busy loop.
                     let mut status = self.shared.status.clone();
                     status.mark_unchanged();
@@ -233,8 +234,8 @@ impl Handle {
         }
     }
 
-    /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no response
-    /// from other nodes, so only its own work can have been late.
+    /// Returns the error for a read that missed its deadline. The leader of a single-voter cluster needs no
+    /// response from other nodes, so its timeout can only be caused by local delay.
     fn read_timeout_error(&self) -> ReadError {
         let status = self.status();
         match status.leads() && status.raft.configuration.voters.len() == 1 {
@@ -249,11 +250,11 @@ impl Handle {
     /// # Errors
     /// The core's rejection, or `NoLeader` if the node is stopping.
     pub async fn change(&self, change: Change) -> Result<EntryId, Refusal> {
-        let (answer, outcome) = oneshot::channel();
+        let (reply, outcome) = oneshot::channel();
         if self
             .shared
             .requests
-            .send(Request::Change { change, answer })
+            .send(NodeRequest::Change { change, reply })
             .await
             .is_err()
         {
@@ -273,11 +274,11 @@ impl Handle {
         if !now.leads() {
             return Err(now.leader().map_or(Refusal::NoLeader, Refusal::NotLeader));
         }
-        let (answer, refusal) = oneshot::channel();
+        let (reply, rejection) = oneshot::channel();
         if self
             .shared
             .requests
-            .send(Request::Transfer { to, answer })
+            .send(NodeRequest::Transfer { to, reply })
             .await
             .is_err()
         {
@@ -286,7 +287,7 @@ impl Handle {
         let handed_over = status.wait_for(|status| !status.leads());
         tokio::select! {
             biased;
-            Ok(refusal) = refusal => Err(refusal),
+            Ok(rejection) = rejection => Err(rejection),
             handed = handed_over => handed.map(drop).map_err(|_| Refusal::NoLeader),
             () = tokio::time::sleep_until(deadline) => Err(Refusal::Transferring),
         }
@@ -296,7 +297,7 @@ impl Handle {
     /// wait for completion.
     pub async fn compact(&self) {
         // The send fails if the loop has exited, in which case no compaction is needed.
-        drop(self.shared.requests.send(Request::Compact).await);
+        drop(self.shared.requests.send(NodeRequest::Compact).await);
     }
 
     /// Current status of the node.
@@ -344,54 +345,54 @@ impl Handle {
             biased;
             opened = tokio::time::timeout_at(deadline, open.wait_for(|open| *open)) => match opened {
                 Ok(Ok(_)) => Ok(()),
-                Ok(Err(_closed)) => Err(self.closed_reason()),
-                Err(_late) => Err(self.closed_reason()),
+                Ok(Err(_closed)) => Err(self.stopped_error()),
+                Err(_late) => Err(self.stopped_error()),
             },
-            // The session cannot be opened until there is free disk space, so fail instead of waiting.
+            // The write session cannot be opened until there is free disk space, so fail instead of waiting.
             Ok(_) = status.wait_for(|status| status.is_full()) => Err(ProposeError::LowOnSpace),
         }
     }
 
-    fn closed_reason(&self) -> ProposeError {
+    fn stopped_error(&self) -> ProposeError {
         match &self.status().failure {
             Some(reason) => ProposeError::Failed(reason.clone()),
             None => ProposeError::NoLeader,
         }
     }
 
-    async fn read_round(&self) -> Result<Index, ReadRoundError> {
+    async fn run_read_index_round(&self) -> Result<Index, ReadIndexRoundError> {
         let id = ReadId(self.shared.reads.fetch_add(1, Ordering::Relaxed) + 1);
-        let (answer, index) = oneshot::channel();
-        match self.shared.requests.try_send(Request::Read { id, answer }) {
+        let (reply, index) = oneshot::channel();
+        match self.shared.requests.try_send(NodeRequest::Read { id, reply }) {
             Ok(()) => {}
             Err(mpsc::error::TrySendError::Full(_)) => {
-                return Err(ReadRoundError::Failed(ReadError::Overloaded));
+                return Err(ReadIndexRoundError::Failed(ReadError::Overloaded));
             }
             Err(mpsc::error::TrySendError::Closed(_)) => {
-                return Err(ReadRoundError::Failed(ReadError::Stopping));
+                return Err(ReadIndexRoundError::Failed(ReadError::Stopping));
             }
         }
         match index.await {
             Ok(Ok(index)) => Ok(index),
-            Ok(Err(Refusal::Overloaded)) => Err(ReadRoundError::Failed(ReadError::Overloaded)),
-            Ok(Err(_passing)) => Err(ReadRoundError::Again),
-            Err(_loop_gone) => Err(ReadRoundError::Failed(ReadError::Stopping)),
+            Ok(Err(Refusal::Overloaded)) => Err(ReadIndexRoundError::Failed(ReadError::Overloaded)),
+            Ok(Err(_passing)) => Err(ReadIndexRoundError::Retry),
+            Err(_loop_gone) => Err(ReadIndexRoundError::Failed(ReadError::Stopping)),
         }
     }
 }
 
-enum ReadRoundError {
-    Again,
+enum ReadIndexRoundError {
+    Retry,
     Failed(ReadError),
 }
 
 /// Guard that removes a pending operation if its writer stops waiting.
-struct AbandonGuard<'a> {
+struct PendingOperationGuard<'a> {
     pending: &'a PendingOperations,
-    ticket: Option<OperationTicket>,
+    ticket: Option<PendingOperationId>,
 }
 
-impl AbandonGuard<'_> {
+impl PendingOperationGuard<'_> {
     fn abandon_operation(mut self) -> ProposeError {
         match self.ticket.take() {
             Some(ticket) if self.pending.abandon(ticket) => ProposeError::NoLeader,
@@ -404,7 +405,7 @@ impl AbandonGuard<'_> {
     }
 }
 
-impl Drop for AbandonGuard<'_> {
+impl Drop for PendingOperationGuard<'_> {
     fn drop(&mut self) {
         if let Some(ticket) = self.ticket.take() {
             self.pending.abandon(ticket);

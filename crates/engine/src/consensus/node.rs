@@ -18,21 +18,21 @@ use std::sync::atomic::{AtomicU64, Ordering::Relaxed};
 
 use raft::{
     Body, DiskSpaceLevel, Effects, EntryId, Identity, Index, Input, LoadId, LoadResult, Message, NodeId,
-    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotWork, Token,
+    Proposal, ProposalId, Raft, ReadId, Refusal, RoleChange, RoleKind, SnapshotMeta, SnapshotTask, Token,
 };
 use storage::{LogReader, LogWriter, SnapshotRejection, Snapshots, WriterEvent, WriterHandle, WriterMetrics};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep_until};
 
-use super::applier::{Applier, ApplierParts, ApplierTask};
-use super::handle::{Handle, ProposeError, REQUESTS_MAX, Request, Shared};
-use super::loader::Loader;
-use super::pending::{PendingOperations, ReadyAttempt, first_id};
-use super::ports::Transport;
-use super::queues::{Batch, Inbox, InboxLoad, MESSAGES_MAX, QueueGauges};
-use super::rounds::RoundBatcher;
+use super::applier::{Applier, ApplierParams, ApplierTask};
+use super::batching::WriteBatcher;
+use super::handle::{Handle, HandleState, NodeRequest, ProposeError, REQUESTS_MAX};
+use super::loader::LogLoader;
+use super::pending::{PendingOperations, ProposalAttempt, request_id_base};
+use super::queues::{Inbox, InboxCounters, MESSAGES_MAX, MessageBatch, QueueGauges};
 use super::status::{self, Counts, NodeStatus};
-use super::ticks::{TICK, Ticks};
+use super::ticks::{TICK, TickTimer};
+use super::transport::Transport;
 use crate::clock;
 use crate::shutdown::Shutdown;
 use domain::model::OperationId;
@@ -46,23 +46,23 @@ const INPUTS_PER_ITERATION_MAX: usize = 1_024;
 /// does.
 const EVENTS_MAX: usize = 65_536;
 
-/// Smallest ID of a control request. All attempt IDs are below it.
+/// Smallest ID of a membership change or leadership transfer request. All proposal IDs are below it.
 const FIRST_CONTROL_ID: u64 = 1 << 63;
 
 /// Ticks between scans for operations that need a retry (100 ms).
 const RETRY_TICKS: u64 = 5;
 
-/// Ticks between updates of how much log the core may retain for members that still need it (1 s).
+/// Ticks between updates of the limit on log data retained for lagging members (1 s).
 const LOG_RETENTION_UPDATE_TICKS: u64 = 50;
 
-/// Events that the worker threads report to the loop.
+/// Events that the worker threads report to the raft event loop.
 #[derive(Debug)]
 pub(super) enum NodeEvent {
     Persisted(Token),
     Space(DiskSpaceLevel),
     Applied {
         index: Index,
-        /// Outcomes of this node's own operations in the range, by counter.
+        /// Outcomes of the applied operations that this node proposed, by operation counter.
         outcomes: Vec<(u64, Outcome)>,
     },
     Compact(Index),
@@ -70,7 +70,7 @@ pub(super) enum NodeEvent {
         id: LoadId,
         result: LoadResult,
     },
-    SnapshotMade(Option<SnapshotMeta>),
+    SnapshotCreated(Option<SnapshotMeta>),
     Installed(SnapshotMeta),
     /// A snapshot from the leader was rejected.
     SnapshotRefused {
@@ -82,12 +82,12 @@ pub(super) enum NodeEvent {
 }
 
 /// Arguments for starting a node.
-pub struct NodeParts {
-    /// Settings of the core.
+pub struct NodeParams {
+    /// Settings of the raft core.
     pub config: raft::Config,
     /// ID, incarnation and boot number (restart counter) of this node.
     pub identity: Identity,
-    /// The core's state as recovered from disk.
+    /// The raft core's state as recovered from disk.
     pub recovered: raft::RecoveredState,
     /// Random seed for the election timeouts.
     pub seed: u64,
@@ -99,7 +99,7 @@ pub struct NodeParts {
     pub snapshots: Snapshots,
     /// The state machine.
     pub state: State,
-    /// The network.
+    /// Sends raft messages to other members.
     pub transport: Arc<dyn Transport>,
     /// Number of applied bytes after which the state is synced, and the log is compacted to the entries that the core
     /// still needs.
@@ -110,7 +110,7 @@ pub struct NodeParts {
     pub shutdown: Shutdown,
 }
 
-impl std::fmt::Debug for NodeParts {
+impl std::fmt::Debug for NodeParams {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("NodeParts")
             .field("identity", &self.identity)
@@ -118,21 +118,21 @@ impl std::fmt::Debug for NodeParts {
     }
 }
 
-/// A running node: the core, and the threads and channels around it.
+/// A running raft node: the raft core, with its worker threads and channels.
 pub struct Node {
     raft: Raft,
     identity: Identity,
     transport: Arc<dyn Transport>,
     applier: Applier,
-    loader: Loader,
+    loader: LogLoader,
     pending: Arc<PendingOperations>,
-    messages: mpsc::Receiver<Batch>,
-    inbox: Arc<InboxLoad>,
+    messages: mpsc::Receiver<MessageBatch>,
+    inbox: Arc<InboxCounters>,
     unreachable: mpsc::Receiver<NodeId>,
     events: mpsc::Receiver<NodeEvent>,
-    requests: mpsc::Receiver<Request>,
-    /// This must be declared after `events`. Fields are dropped in order, and dropping this one waits for the log
-    /// thread, which may itself wait for space in the `events` queue.
+    requests: mpsc::Receiver<NodeRequest>,
+    /// The log writer must be declared after `events`. Fields are dropped in order, and dropping this one
+    /// waits for the log thread, which may itself wait for space in the `events` queue.
     log: WriterHandle,
     /// Number of writes submitted to the log writer since the start.
     submitted: Arc<AtomicU64>,
@@ -141,18 +141,18 @@ pub struct Node {
     next_control: u64,
     /// Ticks since the start, used to schedule retries.
     tick: u64,
-    ticks: Ticks,
-    /// When the status was last updated, and whether nothing has happened since.
+    ticks: TickTimer,
+    /// When the status was last published. `is_published` is true if nothing has happened since.
     published_at: Instant,
     is_published: bool,
-    /// Term, role and leader at the last change.
+    /// Term, role and leader as of the last role change.
     role: RoleChange,
     /// Local writes that are waiting to be proposed to the core.
     proposals: Vec<Proposal>,
     /// Messages with writes forwarded by other nodes that are waiting to be passed to the core.
     forwards: Vec<Message>,
-    /// Decides how long `proposals` and `forwards` wait.
-    rounds: RoundBatcher,
+    /// Decides how long local and forwarded writes are batched before they are proposed.
+    rounds: WriteBatcher,
     readers: Vec<ReadId>,
     status: watch::Sender<Arc<NodeStatus>>,
     space: DiskSpaceLevel,
@@ -180,8 +180,8 @@ impl ControlRequest {
     /// True if the caller is no longer waiting for the response.
     fn is_closed(&self) -> bool {
         match self {
-            ControlRequest::Change(answer) => answer.is_closed(),
-            ControlRequest::Transfer(answer) => answer.is_closed(),
+            ControlRequest::Change(response) => response.is_closed(),
+            ControlRequest::Transfer(response) => response.is_closed(),
         }
     }
 }
@@ -191,8 +191,8 @@ impl Node {
     ///
     /// # Errors
     /// The core rejects its settings, or a thread could not be started.
-    pub fn start(parts: NodeParts) -> anyhow::Result<(Node, Handle, Inbox)> {
-        let NodeParts {
+    pub fn start(parts: NodeParams) -> anyhow::Result<(Node, Handle, Inbox)> {
+        let NodeParams {
             mut config,
             identity,
             recovered,
@@ -213,7 +213,7 @@ impl Node {
             counter: 0,
         };
         let applied_at_start = recovered.applied;
-        seeded::enable_in_raft(&mut config);
+        seeded::inject_raft_bug(&mut config);
         let raft = Raft::new(config, identity, recovered, seed)?;
         let (message_sender, messages) = mpsc::channel(MESSAGES_MAX);
         let (unreachable_sender, unreachable) = mpsc::channel(MESSAGES_MAX);
@@ -222,9 +222,9 @@ impl Node {
         let (applied_sender, applied) = watch::channel(applied_at_start);
         let events_weak = event_sender.downgrade();
         let pending = Arc::new(PendingOperations::new(&identity));
-        let log = start_log(writer, transport.clone(), event_sender.clone())?;
-        let loader = Loader::start(reader, snapshots.clone(), event_sender.clone())?;
-        let applier = Applier::start(ApplierParts {
+        let log = start_log_writer(writer, transport.clone(), event_sender.clone())?;
+        let loader = LogLoader::start(reader, snapshots.clone(), event_sender.clone())?;
+        let applier = Applier::start(ApplierParams {
             state,
             snapshots,
             session,
@@ -243,8 +243,8 @@ impl Node {
             messages: inbox.messages.downgrade(),
             inbox: Arc::clone(&inbox.load),
             events: events_weak,
-            apply: applier.queue(),
-            load: loader.queue(),
+            apply: applier.weak_sender(),
+            load: loader.weak_sender(),
             log: log.metrics(),
             submitted: Arc::clone(&submitted),
         };
@@ -261,10 +261,10 @@ impl Node {
         let (status, status_receiver) = watch::channel(Arc::new(first));
         let (session_sender, session_open) = watch::channel(false);
         let handle = Handle {
-            shared: Arc::new(Shared {
+            shared: Arc::new(HandleState {
                 requests: request_sender,
                 pending: pending.clone(),
-                reads: first_id(identity.incarnation, identity.boot).into(),
+                reads: request_id_base(identity.incarnation, identity.boot).into(),
                 session,
                 status: status_receiver,
                 applied,
@@ -290,13 +290,13 @@ impl Node {
             control: HashMap::new(),
             next_control: FIRST_CONTROL_ID,
             tick: 0,
-            ticks: Ticks::new(clock::now()),
+            ticks: TickTimer::new(clock::now()),
             published_at: clock::now(),
             is_published: false,
             role,
             proposals: Vec::new(),
             forwards: Vec::new(),
-            rounds: RoundBatcher::default(),
+            rounds: WriteBatcher::default(),
             readers: Vec::new(),
             status,
             space: DiskSpaceLevel::Ample,
@@ -337,7 +337,7 @@ impl Node {
                 Some(peer) = self.unreachable.recv() => turn.unreachable.push(peer),
                 Some(request) = self.requests.recv() => turn.requests.push(request),
             }
-            if turn.is_bursty() {
+            if turn.has_bursty_inputs() {
                 // Requests and messages often arrive in bursts. Let ready tasks run first and add their inputs to this
                 // iteration, so that all share one write and one message per peer.
                 tokio::task::yield_now().await;
@@ -401,8 +401,8 @@ impl Node {
         self.ticks.defer(spare);
     }
 
-    /// Limits the log that the core retains for members that still need it to a third of the available space, which is
-    /// half of the space that then remains free.
+    /// Limits the log retained for lagging members to a third of the available disk space (half of the space
+    /// that then remains free).
     fn limit_retained_log(&mut self) {
         let free = self.log.metrics().free_bytes.load(Relaxed);
         // 0 means that the free space has not been measured yet.
@@ -437,7 +437,7 @@ impl Node {
 
     fn process_inputs(&mut self, turn: &mut InputBatch) {
         self.deliver_ticks();
-        self.is_published &= !turn.is_bursty() && turn.unreachable.is_empty();
+        self.is_published &= !turn.has_bursty_inputs() && turn.unreachable.is_empty();
         for event in turn.events.drain(..) {
             self.on_event(event);
         }
@@ -457,7 +457,7 @@ impl Node {
         for request in turn.requests.drain(..) {
             self.on_request(request);
         }
-        if self.is_round_due() {
+        if self.should_flush_batch() {
             for message in self.forwards.drain(..) {
                 self.raft.step(Input::Message(message));
             }
@@ -473,11 +473,11 @@ impl Node {
     }
 
     /// True if the batched writes should be passed to the core now.
-    fn is_round_due(&mut self) -> bool {
-        // Only a leader has peers. Followers forward immediately. On a single node, writes that arrive during a sync
-        // share the next one anyway.
+    fn should_flush_batch(&mut self) -> bool {
+        // Only a leader with followers batches writes. Followers forward immediately. On a single node, writes that
+        // arrive during an fsync share the next fsync anyway.
         if self.status.borrow().raft.peers.is_empty() {
-            self.rounds = RoundBatcher::default();
+            self.rounds = WriteBatcher::default();
             return true;
         }
         let forwarded = self.forwards.iter().map(|message| match &message.body {
@@ -485,10 +485,11 @@ impl Node {
             _ => 0,
         });
         let writes = self.proposals.len() + forwarded.sum::<usize>();
-        // A message without proposals, which no correct peer sends, must not stay in the list.
+        // A message without proposals, which no correct peer sends, also counts, so that it does not stay in
+        // `forwards` forever.
         let writes = writes.max(self.forwards.len());
         self.rounds
-            .is_due(writes, self.raft.is_committing(), clock::now())
+            .should_flush(writes, self.raft.has_uncommitted_entries(), clock::now())
     }
 
     fn on_event(&mut self, event: NodeEvent) {
@@ -504,7 +505,7 @@ impl Node {
             }
             NodeEvent::Compact(index) => self.raft.step(Input::Compact(index)),
             NodeEvent::Loaded { id, result } => self.raft.step(Input::Loaded { id, result }),
-            NodeEvent::SnapshotMade(meta) => {
+            NodeEvent::SnapshotCreated(meta) => {
                 if let Some(meta) = &meta {
                     self.counts.snapshots_made += 1;
                     tracing::info!(
@@ -513,7 +514,7 @@ impl Node {
                         "created snapshot"
                     );
                 }
-                self.raft.step(Input::SnapshotMade(meta));
+                self.raft.step(Input::SnapshotCreated(meta));
             }
             NodeEvent::Installed(meta) => {
                 self.counts.snapshots_installed += 1;
@@ -544,12 +545,12 @@ impl Node {
                     );
                 }
             }
-            SnapshotRejection::NoRoom(no_room) if is_news => tracing::error!(
+            SnapshotRejection::InsufficientSpace(no_room) if is_news => tracing::error!(
                 index,
                 leader,
                 "cannot receive the leader's snapshot, so this node cannot catch up: {no_room}"
             ),
-            SnapshotRejection::NoRoom(_) => {}
+            SnapshotRejection::InsufficientSpace(_) => {}
         }
         self.raft.step(Input::SnapshotRefused(meta.clone()));
     }
@@ -563,26 +564,29 @@ impl Node {
         self.failure.get_or_insert(reason);
     }
 
-    fn on_request(&mut self, request: Request) {
+    fn on_request(&mut self, request: NodeRequest) {
         match request {
-            Request::Propose(ticket) => {
-                if let Some(ready) = self.pending.start(ticket, self.role.term, self.tick) {
+            NodeRequest::Propose(ticket) => {
+                if let Some(ready) = self
+                    .pending
+                    .start_first_attempt(ticket, self.role.term, self.tick)
+                {
                     self.proposals.push(proposal_from_attempt(ready));
                 }
             }
-            Request::Read { id, answer } => {
-                self.reads.insert(id, answer);
+            NodeRequest::Read { id, reply } => {
+                self.reads.insert(id, reply);
                 self.readers.push(id);
             }
-            Request::Change { change, answer } => {
-                let id = self.register_control_request(ControlRequest::Change(answer));
+            NodeRequest::Change { change, reply } => {
+                let id = self.register_control_request(ControlRequest::Change(reply));
                 self.raft.step(Input::Change { id, change });
             }
-            Request::Transfer { to, answer } => {
-                let id = self.register_control_request(ControlRequest::Transfer(answer));
+            NodeRequest::Transfer { to, reply } => {
+                let id = self.register_control_request(ControlRequest::Transfer(reply));
                 self.raft.step(Input::Transfer { id, to });
             }
-            Request::Compact => self.applier.submit(ApplierTask::Compact),
+            NodeRequest::Compact => self.applier.submit(ApplierTask::Compact),
         }
     }
 
@@ -593,8 +597,8 @@ impl Node {
         id
     }
 
-    /// Retries operations whose attempts failed, if a leader is known. The operation ID ensures that each is applied
-    /// only once.
+    /// Retries writes whose proposals were rejected or lost, if a leader is known. The operation ID ensures that
+    /// each is applied only once.
     fn retry_operations(&mut self) {
         if self.role.leader.is_none() {
             return;
@@ -657,18 +661,18 @@ impl Node {
             self.loader.submit(load);
         }
         match snapshot {
-            Some(SnapshotWork::Make { .. }) => self.applier.submit(ApplierTask::MakeSnapshot),
-            Some(SnapshotWork::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
+            Some(SnapshotTask::Create { .. }) => self.applier.submit(ApplierTask::CreateSnapshot),
+            Some(SnapshotTask::Install(meta)) => self.applier.submit(ApplierTask::Install(meta)),
             None => {}
         }
         for read in reads {
-            if let Some(answer) = self.reads.remove(&read.id) {
+            if let Some(response) = self.reads.remove(&read.id) {
                 // The send fails if the reader has stopped waiting.
-                let _gone = answer.send(read.result);
+                let _gone = response.send(read.result);
             }
         }
         for outcome in outcomes {
-            self.on_outcome(outcome.id, outcome.result);
+            self.on_proposal_outcome(outcome.id, outcome.result);
         }
         if let Some(role) = role {
             self.on_role_change(role);
@@ -678,17 +682,17 @@ impl Node {
         }
     }
 
-    fn on_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
+    fn on_proposal_outcome(&mut self, id: ProposalId, result: Result<EntryId, Refusal>) {
         if id.0 < FIRST_CONTROL_ID {
             match result {
                 Ok(at) => self.pending.on_appended(id, at.term),
-                Err(refusal) => self.pending.on_rejected(id, refusal),
+                Err(rejection) => self.pending.on_rejected(id, rejection),
             }
             return;
         }
         match (self.control.remove(&id), result) {
-            (Some(ControlRequest::Change(answer)), result) => drop(answer.send(result)),
-            (Some(ControlRequest::Transfer(answer)), Err(refusal)) => drop(answer.send(refusal)),
+            (Some(ControlRequest::Change(response)), result) => drop(response.send(result)),
+            (Some(ControlRequest::Transfer(response)), Err(rejection)) => drop(response.send(rejection)),
             (Some(ControlRequest::Transfer(_)), Ok(_)) | (None, _) => {}
         }
     }
@@ -720,7 +724,7 @@ impl Node {
     fn publish_status(&mut self) {
         (self.published_at, self.is_published) = (clock::now(), true);
         // Requests whose callers have stopped waiting are removed here.
-        self.reads.retain(|_, answer| !answer.is_closed());
+        self.reads.retain(|_, response| !response.is_closed());
         self.control.retain(|_, control| !control.is_closed());
         let raft = match &self.failure {
             None => self.raft.status(),
@@ -750,7 +754,7 @@ impl Node {
             None => ProposeError::Stopping,
         };
         while let Ok(event) = self.events.try_recv() {
-            // The outcomes of these operations are known, so their writers still get them.
+            // The outcomes of already applied operations are still delivered to their writers.
             if let NodeEvent::Applied { outcomes, .. } = event {
                 self.pending.complete(outcomes);
             }
@@ -779,14 +783,14 @@ impl Node {
 #[derive(Default)]
 struct InputBatch {
     events: Vec<NodeEvent>,
-    messages: Vec<Batch>,
+    messages: Vec<MessageBatch>,
     unreachable: Vec<NodeId>,
-    requests: Vec<Request>,
+    requests: Vec<NodeRequest>,
 }
 
 impl InputBatch {
     /// True if the iteration has inputs that often arrive in bursts.
-    fn is_bursty(&self) -> bool {
+    fn has_bursty_inputs(&self) -> bool {
         !self.requests.is_empty() || !self.messages.is_empty() || !self.events.is_empty()
     }
 }
@@ -801,7 +805,7 @@ pub(super) fn panic_reason(what: &str, panic: &(dyn Any + Send)) -> String {
     format!("internal error in {what} ({output}): restart the node and report this bug")
 }
 
-fn proposal_from_attempt(ready: ReadyAttempt) -> Proposal {
+fn proposal_from_attempt(ready: ProposalAttempt) -> Proposal {
     Proposal {
         id: ready.id,
         payload: ready.payload,
@@ -810,7 +814,7 @@ fn proposal_from_attempt(ready: ReadyAttempt) -> Proposal {
 }
 
 /// Starts the log writer. Its thread sends acknowledgements and votes as soon as the write they depend on is synced.
-fn start_log(
+fn start_log_writer(
     writer: LogWriter,
     transport: Arc<dyn Transport>,
     events: mpsc::Sender<NodeEvent>,
@@ -839,9 +843,10 @@ pub(super) fn send_event(events: &mpsc::Sender<NodeEvent>, event: NodeEvent) {
     }
 }
 
-/// Opens the session of this process. The state rejects other operations of this process until the session is applied.
+/// Opens the write session that deduplicates this process's proposals. The state machine rejects other operations
+/// of this process until the session is applied.
 async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutdown) {
-    /// Number of rejections after which they are logged; this takes at least 10 s.
+    /// Number of rejected attempts to open the write session (at least 10 s) before the rejection is logged.
     const REJECTIONS_BEFORE_LOGGING: u64 = 100;
     let session = handle.shared.session;
     let mut refusals = 0_u64;
@@ -853,7 +858,7 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
         if handle
             .shared
             .requests
-            .send(Request::Propose(ticket))
+            .send(NodeRequest::Propose(ticket))
             .await
             .is_err()
         {
@@ -870,8 +875,8 @@ async fn open_session(handle: Handle, open: watch::Sender<bool>, shutdown: Shutd
             }
             // The node is stopping or has failed, so no retry can succeed.
             Ok(Err(ProposeError::Stopping | ProposeError::Failed(_))) | Err(_) => return,
-            // Retry after a delay. The state rejects the session until it knows this node as a member, and writes may
-            // be rejected because of low disk space.
+            // Retry after a delay. The state machine rejects the write session until it knows this node as a
+            // member, and writes may be rejected because of low disk space.
             Ok(refusal) => {
                 refusals += 1;
                 if refusals == REJECTIONS_BEFORE_LOGGING {

@@ -16,86 +16,88 @@ use domain::seeded::{self, Bug};
 use domain::state::Outcome;
 
 /// Maximum number of operations in flight on a node. The state machine remembers the results of the last 65,536
-/// counters of a session. This limit is lower, so the result of an operation that is retried is always still known,
-/// and the operation is not applied twice.
+/// operations of a write session. This limit is lower, so the result of an operation that is retried is always
+/// still known, and the operation is not applied twice.
 pub(crate) const OPERATIONS_MAX: usize = 16_384;
 
 /// Maximum total size of the commands in flight. Above it, writers are rejected with `Overloaded`.
 pub(crate) const PENDING_BYTES_MAX: usize = 128 << 20;
 
-/// The operations in flight, by counter.
+/// The writes that this node has accepted but not applied yet, by sequence number.
 #[derive(Debug)]
 pub(crate) struct PendingOperations {
-    inner: Mutex<Inner>,
+    inner: Mutex<PendingState>,
 }
 
 #[derive(Debug)]
-struct Inner {
-    /// Counter of the newest operation; 0 before the first.
+struct PendingState {
+    /// Sequence number of the newest operation; 0 before the first.
     next: u64,
-    /// Operations in flight, by counter. The first key is the low watermark of the session.
-    operations: BTreeMap<u64, Operation>,
+    /// Operations in flight, by sequence number. The first key is the session's low watermark: all lower ones are
+    /// finished.
+    operations: BTreeMap<u64, PendingOperation>,
     /// Total payload size of the operations in flight.
     bytes: usize,
-    /// ID of the newest attempt. The IDs follow [`first_id`], so they differ from those of other boots. Otherwise a
-    /// late rejection of an attempt from an earlier boot could match an open attempt of this one, and its writer would
-    /// get "not written" instead of "unknown".
+    /// ID of the newest proposal attempt. The IDs follow [`request_id_base`], so they differ from those used before
+    /// a restart. Otherwise a late rejection of an attempt from an earlier process could match an open attempt of
+    /// this one, and its writer would get "not written" instead of "unknown".
     last_attempt: u64,
-    /// Attempts that no leader has rejected, with the counters of their operations.
+    /// Proposal attempts that no leader has rejected, with the sequence numbers of their operations.
     open_attempts: HashMap<ProposalId, u64>,
     /// If set, new operations are rejected with this error.
     closed: Option<ProposeError>,
 }
 
 #[derive(Debug)]
-struct Operation {
+struct PendingOperation {
     waiter: Option<oneshot::Sender<Result<Outcome, ProposeError>>>,
     payload: Bytes,
     essential: bool,
-    attempt: Attempt,
-    /// Attempts that no leader has rejected. While there is one, the command may be in a log.
+    attempt: AttemptState,
+    /// Proposal attempts that no leader has rejected. While there is one, the command may be in a log.
     open_attempts: Vec<ProposalId>,
 }
 
-/// State of the newest attempt.
+/// State of the latest attempt to propose an operation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Attempt {
-    /// There is no attempt, or the newest one was rejected.
+enum AttemptState {
+    /// The operation has not been proposed yet, or its latest attempt was rejected.
     None,
-    /// Passed to the core in this term at this tick; no response yet.
+    /// Proposed to the raft core at the given term and tick; no response yet.
     Sent { term: Term, tick: u64 },
     /// Appended by this node as the leader of this term. It is applied in that term, or needs another attempt.
     Appended { term: Term },
 }
 
-/// An attempt that is ready to be passed to the core.
+/// A proposal attempt that is ready to be passed to the raft core.
 #[derive(Debug)]
-pub(crate) struct ReadyAttempt {
+pub(crate) struct ProposalAttempt {
     pub(crate) id: ProposalId,
     pub(crate) payload: Bytes,
     pub(crate) essential: bool,
 }
 
-/// Identifies the operation of a waiting writer by its counter.
+/// Identifies a pending write by its sequence number.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct OperationTicket(u64);
+pub(crate) struct PendingOperationId(u64);
 
-/// Ticks after which a forwarded attempt that is not applied is considered lost and is retried (1 s). The timeout
+/// Ticks after which a forwarded proposal that is not applied is considered lost and is retried (1 s). The timeout
 /// doubles with each attempt, so that retries do not keep adding load to a slow cluster.
 const FORWARD_LOST_TICKS: u64 = 50;
 
-/// Attempt and reader IDs consist of 19 bits of the boot number above a 44-bit counter. They stay below the IDs of
-/// control requests, which have bit 63 set.
+/// Proposal and read request IDs consist of 19 bits of the restart counter above a 44-bit sequence number. They
+/// stay below the IDs of membership and leadership requests, which have bit 63 set.
 const ID_COUNTER_BITS: u32 = 44;
 const ID_BOOT_NUMBER_BITS: u32 = 19;
 
-/// Base value for the attempt and reader IDs of this process, so that a late response meant for an earlier process
-/// matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits differs. A new
-/// incarnation counts its boots from 1 again, so the lower bits start at a number derived from the incarnation.
-pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
+/// Base value for the proposal and read request IDs of this process, so that a late response meant for an earlier
+/// process matches none of them. Within one incarnation, the boot number (restart counter) in the upper bits
+/// differs. A new incarnation counts its boots from 1 again, so the lower bits start at a number derived from the
+/// incarnation.
+pub(crate) fn request_id_base(incarnation: Incarnation, boot: Boot) -> u64 {
     let boot = boot.0 & ((1 << ID_BOOT_NUMBER_BITS) - 1);
-    // The upper bits of a product with an odd number depend on all bits of the incarnation. One bit stays free, so
-    // that at least half of the numbers are left for counting.
+    // Multiplicative hash: the upper bits of a product with an odd number depend on all bits of the incarnation.
+    // One bit stays free, so that at least half of the numbers are left for counting.
     let start = incarnation.0.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> (u64::BITS - ID_COUNTER_BITS + 1);
     boot << ID_COUNTER_BITS | start
 }
@@ -103,23 +105,23 @@ pub(crate) fn first_id(incarnation: Incarnation, boot: Boot) -> u64 {
 impl PendingOperations {
     pub(crate) fn new(identity: &Identity) -> PendingOperations {
         PendingOperations {
-            inner: Mutex::new(Inner {
+            inner: Mutex::new(PendingState {
                 next: 0,
                 operations: BTreeMap::new(),
                 bytes: 0,
-                last_attempt: first_id(identity.incarnation, identity.boot),
+                last_attempt: request_id_base(identity.incarnation, identity.boot),
                 open_attempts: HashMap::new(),
                 closed: None,
             }),
         }
     }
 
-    /// Registers an operation. `encode` gets its counter and the low watermark of the session.
+    /// Registers an operation. `encode` gets its sequence number, and the lowest one that is still in flight.
     pub(crate) fn register(
         &self,
         essential: bool,
         encode: impl FnOnce(u64, u64) -> Bytes,
-    ) -> Result<(OperationTicket, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
+    ) -> Result<(PendingOperationId, oneshot::Receiver<Result<Outcome, ProposeError>>), ProposeError> {
         let mut inner = self.lock();
         if let Some(reason) = &inner.closed {
             return Err(reason.clone());
@@ -133,34 +135,40 @@ impl PendingOperations {
         let payload = encode(counter, watermark);
         let (waiter, outcome) = oneshot::channel();
         inner.bytes += payload.len();
-        let operation = Operation {
+        let operation = PendingOperation {
             waiter: Some(waiter),
             payload,
             essential,
-            attempt: Attempt::None,
+            attempt: AttemptState::None,
             open_attempts: Vec::new(),
         };
         inner.operations.insert(counter, operation);
-        Ok((OperationTicket(counter), outcome))
+        Ok((PendingOperationId(counter), outcome))
     }
 
-    /// Begins the first attempt of an operation. Returns `None` if its writer has stopped waiting.
-    pub(crate) fn start(&self, ticket: OperationTicket, term: Term, tick: u64) -> Option<ReadyAttempt> {
+    /// Begins the first attempt to propose an operation. Returns `None` if its writer has stopped waiting.
+    pub(crate) fn start_first_attempt(
+        &self,
+        ticket: PendingOperationId,
+        term: Term,
+        tick: u64,
+    ) -> Option<ProposalAttempt> {
         let mut inner = self.lock();
         let operation = inner.operations.get(&ticket.0)?;
-        if operation.attempt != Attempt::None {
+        if operation.attempt != AttemptState::None {
             return None;
         }
         inner.begin_attempt(ticket.0, term, tick)
     }
 
-    /// Begins another attempt for every operation that needs one. Must only be called while a leader is known.
-    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ReadyAttempt> {
+    /// Proposes every operation again whose last proposal was rejected or lost. Must only be called while a leader
+    /// is known.
+    pub(crate) fn retry(&self, term: Term, tick: u64, self_leads: bool) -> Vec<ProposalAttempt> {
         let mut inner = self.lock();
         let again: Vec<u64> = inner
             .operations
             .iter()
-            .filter(|(_, operation)| operation.needs_attempt(term, tick, self_leads))
+            .filter(|(_, operation)| operation.needs_retry(term, tick, self_leads))
             .map(|(counter, _)| *counter)
             .collect();
         again
@@ -169,16 +177,16 @@ impl PendingOperations {
             .collect()
     }
 
-    /// Records that this node has appended the attempt as the leader of `term`.
+    /// Records that this node has appended the proposal to its log as the leader of `term`.
     pub(crate) fn on_appended(&self, id: ProposalId, term: Term) {
         let mut inner = self.lock();
         let counter = inner.open_attempts.get(&id).copied();
         if let Some(operation) = counter.and_then(|counter| inner.operations.get_mut(&counter)) {
-            operation.attempt = Attempt::Appended { term };
+            operation.attempt = AttemptState::Appended { term };
         }
         if seeded::is_enabled(Bug::LostAck)
             && let Some(counter) = counter
-            && let Some(Operation { essential: false, .. }) = inner.operations.get(&counter)
+            && let Some(PendingOperation { essential: false, .. }) = inner.operations.get(&counter)
         {
             inner.finish(counter, Ok(Outcome::ConfigUpdated(Default::default())));
         }
@@ -187,7 +195,7 @@ impl PendingOperations {
     /// Records that a leader rejected an attempt, or that the core did because it knows no leader. After a transient
     /// rejection the operation waits for its next attempt. Any other rejection is reported to the writer, as `Unknown`
     /// if another attempt may be in a log.
-    pub(crate) fn on_rejected(&self, id: ProposalId, refusal: Refusal) {
+    pub(crate) fn on_rejected(&self, id: ProposalId, rejection: Refusal) {
         let mut inner = self.lock();
         let Some(counter) = inner.open_attempts.remove(&id) else {
             return;
@@ -198,11 +206,11 @@ impl PendingOperations {
         let newest = operation.open_attempts.last() == Some(&id);
         operation.open_attempts.retain(|open| *open != id);
         if !newest {
-            // The rejection of an older attempt says nothing about the newest one, which is still open.
+            // The rejection of an older proposal attempt says nothing about the newest one, which is still pending.
             return;
         }
-        operation.attempt = Attempt::None;
-        let error = match refusal {
+        operation.attempt = AttemptState::None;
+        let error = match rejection {
             Refusal::Overloaded => ProposeError::Overloaded,
             Refusal::LowOnSpace => ProposeError::LowOnSpace,
             Refusal::TooLarge => ProposeError::TooLarge,
@@ -228,7 +236,7 @@ impl PendingOperations {
     /// Afterwards the low watermark of the session may pass the operation. If a command with that watermark is applied
     /// first, a late attempt of this operation has no effect. The writer has received "unknown", which covers that
     /// case.
-    pub(crate) fn abandon(&self, ticket: OperationTicket) -> bool {
+    pub(crate) fn abandon(&self, ticket: PendingOperationId) -> bool {
         match self.lock().remove(ticket.0) {
             Some(operation) => operation.open_attempts.is_empty(),
             None => false,
@@ -243,12 +251,12 @@ impl PendingOperations {
         for counter in counters {
             let operation = inner.operations.get(&counter);
             let definite = operation.is_some_and(|operation| operation.open_attempts.is_empty());
-            let answer = if definite {
+            let response = if definite {
                 reason.clone()
             } else {
                 ProposeError::Unknown
             };
-            inner.finish(counter, Err(answer));
+            inner.finish(counter, Err(response));
         }
     }
 
@@ -258,7 +266,7 @@ impl PendingOperations {
         (inner.operations.len(), inner.bytes)
     }
 
-    fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
+    fn lock(&self) -> std::sync::MutexGuard<'_, PendingState> {
         // A panic while the lock is held has already been reported as a bug. The map is still consistent, because no
         // method can panic halfway through a change.
         self.inner
@@ -267,7 +275,7 @@ impl PendingOperations {
     }
 }
 
-impl Inner {
+impl PendingState {
     fn finish(&mut self, counter: u64, result: Result<Outcome, ProposeError>) {
         if let Some(mut operation) = self.remove(counter)
             && let Some(waiter) = operation.waiter.take()
@@ -277,7 +285,7 @@ impl Inner {
         }
     }
 
-    fn remove(&mut self, counter: u64) -> Option<Operation> {
+    fn remove(&mut self, counter: u64) -> Option<PendingOperation> {
         let operation = self.operations.remove(&counter)?;
         self.bytes -= operation.payload.len();
         for attempt in &operation.open_attempts {
@@ -286,14 +294,14 @@ impl Inner {
         Some(operation)
     }
 
-    fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ReadyAttempt> {
+    fn begin_attempt(&mut self, counter: u64, term: Term, tick: u64) -> Option<ProposalAttempt> {
         let operation = self.operations.get_mut(&counter)?;
         self.last_attempt += 1;
         let id = ProposalId(self.last_attempt);
-        operation.attempt = Attempt::Sent { term, tick };
+        operation.attempt = AttemptState::Sent { term, tick };
         operation.open_attempts.push(id);
         self.open_attempts.insert(id, counter);
-        Some(ReadyAttempt {
+        Some(ProposalAttempt {
             id,
             payload: operation.payload.clone(),
             essential: operation.essential,
@@ -301,12 +309,12 @@ impl Inner {
     }
 }
 
-impl Operation {
-    fn needs_attempt(&self, term: Term, tick: u64, self_leads: bool) -> bool {
+impl PendingOperation {
+    fn needs_retry(&self, term: Term, tick: u64, self_leads: bool) -> bool {
         match self.attempt {
-            Attempt::None => true,
-            Attempt::Appended { term: appended } => appended < term,
-            Attempt::Sent { term: sent, tick: at } => {
+            AttemptState::None => true,
+            AttemptState::Appended { term: appended } => appended < term,
+            AttemptState::Sent { term: sent, tick: at } => {
                 let doublings = u32::try_from(self.open_attempts.len().saturating_sub(1))
                     .unwrap_or(u32::MAX)
                     .min(6);
@@ -333,7 +341,7 @@ mod tests {
 
     fn pending_operation_fixture() -> (
         PendingOperations,
-        OperationTicket,
+        PendingOperationId,
         oneshot::Receiver<Result<Outcome, ProposeError>>,
     ) {
         let pending = PendingOperations::new(&test_identity(1, 7));
@@ -344,16 +352,16 @@ mod tests {
     #[test]
     fn rejected_first_attempt_is_definite_failure() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let ready = pending.start(ticket, TERM, 0).unwrap();
+        let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         pending.on_rejected(ready.id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Overloaded));
         assert_eq!(pending.count_and_bytes(), (0, 0));
     }
 
     #[test]
-    fn rejection_after_lost_attempt_is_unknown() {
+    fn rejection_after_lost_proposal_gives_unknown_outcome() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let _lost = pending.start(ticket, TERM, 0).unwrap();
+        let _lost = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let again = pending.retry(TERM.next(), 1, false);
         pending.on_rejected(again[0].id, Refusal::Overloaded);
         assert_eq!(outcome.try_recv().unwrap(), Err(ProposeError::Unknown));
@@ -362,7 +370,7 @@ mod tests {
     #[test]
     fn transient_rejection_waits_for_next_leader() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let first = pending.start(ticket, TERM, 0).unwrap();
+        let first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         pending.on_rejected(first.id, Refusal::NoLeader);
         assert!(outcome.try_recv().is_err());
         assert_eq!(pending.retry(TERM, 1, true).len(), 1);
@@ -372,13 +380,13 @@ mod tests {
     #[test]
     fn rejection_meant_for_previous_process_is_ignored() {
         let (pending, ticket, mut outcome) = pending_operation_fixture();
-        let ready = pending.start(ticket, TERM, 0).unwrap();
-        // The cases: an earlier boot of this incarnation, then two other incarnations, whose boot numbers start from 1
-        // again.
+        let ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
+        // The earlier process is either a previous start on this data directory, or one of two other incarnations,
+        // whose restart counters start from 1 again.
         for (incarnation, boot) in [(1, 6), (2, 7), (u64::MAX, 7)] {
             let other = PendingOperations::new(&test_identity(incarnation, boot));
             let (old_ticket, _old_outcome) = other.register(false, |_, _| Bytes::new()).unwrap();
-            let old = other.start(old_ticket, TERM, 0).unwrap();
+            let old = other.start_first_attempt(old_ticket, TERM, 0).unwrap();
             assert_ne!(old.id, ready.id);
             assert!(old.id.0 < 1 << 63, "ids of control requests begin there");
             pending.on_rejected(old.id, Refusal::Overloaded);
@@ -397,7 +405,7 @@ mod tests {
     #[test]
     fn forwarded_attempt_is_retried_with_backoff() {
         let (pending, ticket, _outcome) = pending_operation_fixture();
-        let _first = pending.start(ticket, TERM, 0).unwrap();
+        let _first = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         assert!(pending.retry(TERM, FORWARD_LOST_TICKS - 1, false).is_empty());
         assert_eq!(pending.retry(TERM, FORWARD_LOST_TICKS, false).len(), 1);
         assert!(pending.retry(TERM, 3 * FORWARD_LOST_TICKS - 1, false).is_empty());
@@ -427,11 +435,11 @@ mod tests {
 
     #[test]
     fn close_reports_known_outcome_to_every_writer() {
-        let (pending, ticket, mut under_way) = pending_operation_fixture();
-        let _ready = pending.start(ticket, TERM, 0).unwrap();
+        let (pending, ticket, mut in_flight) = pending_operation_fixture();
+        let _ready = pending.start_first_attempt(ticket, TERM, 0).unwrap();
         let (_second, mut waiting) = pending.register(false, |_, _| Bytes::new()).unwrap();
         pending.close(&ProposeError::Stopping);
-        assert_eq!(under_way.try_recv().unwrap(), Err(ProposeError::Unknown));
+        assert_eq!(in_flight.try_recv().unwrap(), Err(ProposeError::Unknown));
         assert_eq!(waiting.try_recv().unwrap(), Err(ProposeError::Stopping));
         assert!(pending.register(false, |_, _| Bytes::new()).is_err());
     }

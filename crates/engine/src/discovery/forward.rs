@@ -4,17 +4,17 @@
 use std::sync::Arc;
 
 use domain::model::{Endpoint, ServiceKey};
-use domain::naming::{Delta, Instance, Kind, Origin, Stamp};
+use domain::naming::{Delta, Instance, Kind, Origin, Timestamp};
 
 /// An operation on an instance that is kept alive by heartbeats.
 #[derive(Clone, Debug, PartialEq)]
 pub struct InstanceOperation {
-    /// The service.
+    /// The service to which the instance belongs.
     pub service: ServiceKey,
-    /// The instance.
+    /// Address and cluster of the instance.
     pub endpoint: Endpoint,
     /// The kind of operation.
-    pub what: OperationKind,
+    pub kind: OperationKind,
 }
 
 /// Kind of an operation.
@@ -22,7 +22,7 @@ pub struct InstanceOperation {
 pub enum OperationKind {
     /// Registers or updates the instance.
     Register {
-        /// Content of the instance.
+        /// The instance data to register.
         instance: Arc<Instance>,
         /// Whether the instance may receive traffic.
         healthy: bool,
@@ -42,8 +42,8 @@ pub enum OperationKind {
 /// Result of an operation.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum OperationResult {
-    /// Success.
-    Yes,
+    /// The instance was registered, updated or deregistered.
+    Success,
     /// The heartbeat was accepted.
     Beat {
         /// Time until the client should send its next heartbeat, in milliseconds.
@@ -55,9 +55,9 @@ pub enum OperationResult {
     WrongKind(Kind),
     /// The registry is full; nothing was changed.
     Full,
-    /// The receiving node cannot currently execute the operation, because it is starting or was suspended. Nothing was
-    /// changed.
-    NotHere,
+    /// The receiving node cannot currently execute the operation, because it is starting or its process was paused.
+    /// Nothing was changed.
+    NotExecuted,
 }
 
 /// An operation that is forwarded to the responsible node.
@@ -66,10 +66,10 @@ pub struct Request {
     /// Identifies the request on its stream.
     pub id: u64,
     /// The sender's logical time when it received the operation.
-    pub asked: Stamp,
+    pub received_timestamp: Timestamp,
     /// The highest logical timestamp that the sender knows for the instance.
-    pub above: Stamp,
-    /// The operation.
+    pub highest_known_timestamp: Timestamp,
+    /// The operation to execute.
     pub operation: InstanceOperation,
 }
 
@@ -78,8 +78,8 @@ pub struct Request {
 pub struct Reply {
     /// ID of the request.
     pub id: u64,
-    /// The result.
-    pub done: OperationResult,
+    /// Result of the operation.
+    pub result: OperationResult,
     /// The executing node and its new record of the instance, so that the forwarding node can serve the change
     /// immediately. `None` if nothing has changed.
     pub record: Option<(Origin, Delta)>,

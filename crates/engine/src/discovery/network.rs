@@ -18,7 +18,7 @@ use super::node::{Discovery, DiscoveryState};
 use super::wire;
 use crate::cluster::{Link, LinkId, LinkKind, LinkService, MalformedFrame};
 use domain::distro::Message;
-use domain::naming::{Batch, Stamp};
+use domain::naming::{Batch, Timestamp};
 
 /// Timeout for the response to a forwarded operation, after which the operation is executed locally.
 pub(super) const FORWARD_TIMEOUT: Duration = Duration::from_secs(2);
@@ -31,7 +31,7 @@ pub(super) struct PendingForwards(Mutex<PendingForwardsState>);
 
 #[derive(Debug, Default)]
 struct PendingForwardsState {
-    /// Open streams by node.
+    /// Open request forwarding streams, by node ID.
     links: BTreeMap<u64, Link>,
     newest: u64,
     requests: HashMap<u64, (LinkId, oneshot::Sender<OperationResult>)>,
@@ -56,7 +56,7 @@ impl PendingForwards {
         waiting.requests.retain(|_, (sent_on, _)| *sent_on != link);
     }
 
-    fn link(&self, peer: NodeId, link: LinkId) -> Option<Link> {
+    fn link_to_node(&self, peer: NodeId, link: LinkId) -> Option<Link> {
         let waiting = self.lock();
         let open = waiting.links.get(&peer.0)?;
         (open.id() == link).then(|| open.clone())
@@ -66,8 +66,8 @@ impl PendingForwards {
     fn send(
         &self,
         to: u64,
-        asked: Stamp,
-        above: Stamp,
+        received_timestamp: Timestamp,
+        highest_known_timestamp: Timestamp,
         operation: &InstanceOperation,
     ) -> Option<PendingForward<'_>> {
         let mut waiting = self.lock();
@@ -79,17 +79,17 @@ impl PendingForwards {
         let id = waiting.newest;
         let request = Request {
             id,
-            asked,
-            above,
+            received_timestamp,
+            highest_known_timestamp,
             operation: operation.clone(),
         };
-        link.send(wire::encode_forward(&Frame::Request(request))).ok()?;
-        let (answer, answered) = oneshot::channel();
-        waiting.requests.insert(id, (link.id(), answer));
+        link.send(wire::encode_forward_frame(&Frame::Request(request))).ok()?;
+        let (response, reply) = oneshot::channel();
+        waiting.requests.insert(id, (link.id(), response));
         Some(PendingForward {
             forwards: self,
             id,
-            answered,
+            reply,
         })
     }
 
@@ -101,9 +101,9 @@ impl PendingForwards {
                 _ => None,
             }
         };
-        if let Some((_, answer)) = waits {
-            // The caller may have given up.
-            let _given_up = answer.send(reply.done);
+        if let Some((_, response)) = waits {
+            // The send fails if the caller has stopped waiting.
+            let _given_up = response.send(reply.result);
         }
     }
 
@@ -117,7 +117,7 @@ impl PendingForwards {
 struct PendingForward<'a> {
     forwards: &'a PendingForwards,
     id: u64,
-    answered: oneshot::Receiver<OperationResult>,
+    reply: oneshot::Receiver<OperationResult>,
 }
 
 impl Drop for PendingForward<'_> {
@@ -136,14 +136,14 @@ impl Discovery {
         if to == self.node_id() {
             return self.execute(operation);
         }
-        let Some(mut under_way) = self.forwards.send(to, asked, above, &operation) else {
+        let Some(mut in_flight) = self.forwards.send(to, asked, above, &operation) else {
             return self.execute(operation);
         };
-        let answer = tokio::time::timeout(FORWARD_TIMEOUT, &mut under_way.answered).await;
+        let response = tokio::time::timeout(FORWARD_TIMEOUT, &mut in_flight.reply).await;
         // A response that arrives later is ignored.
-        drop(under_way);
-        match answer {
-            Ok(Ok(done)) if done != OperationResult::NotHere => done,
+        drop(in_flight);
+        match response {
+            Ok(Ok(done)) if done != OperationResult::NotExecuted => done,
             _ => self.execute(operation),
         }
     }
@@ -176,7 +176,7 @@ impl Discovery {
         }
     }
 
-    fn on_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
+    fn on_distro_message(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
         let message = wire::decode_message(frame).map_err(|error| MalformedFrame(error.to_string()))?;
         let Some(message) = message else { return Ok(()) };
         let mut shared = self.lock();
@@ -186,13 +186,13 @@ impl Discovery {
                 .on_message(self.now_ms(), &mut this.registry, peer.0, message);
             self.flush_messages(this);
             self.publish_events(this);
-            self.wake_if_due(this);
+            self.wake_if_unsent_changes(this);
         }
         Ok(())
     }
 
     fn on_forward_frame(&self, peer: NodeId, link: LinkId, frame: Bytes) -> Result<(), MalformedFrame> {
-        match wire::decode_forward(frame).map_err(|error| MalformedFrame(error.to_string()))? {
+        match wire::decode_forward_frame(frame).map_err(|error| MalformedFrame(error.to_string()))? {
             // A message kind that only newer versions know. The sender gets no response and executes the operation
             // locally.
             None => {}
@@ -204,14 +204,14 @@ impl Discovery {
                 self.forwards.on_reply(link, reply);
             }
             Some(Frame::Request(request)) => {
-                let Some(link) = self.forwards.link(peer, link) else {
+                let Some(link) = self.forwards.link_to_node(peer, link) else {
                     return Ok(());
                 };
                 let Some(reply) = self.execute_forwarded(request) else {
                     link.close();
                     return Ok(());
                 };
-                if link.send(wire::encode_forward(&Frame::Reply(reply))).is_err() {
+                if link.send(wire::encode_forward_frame(&Frame::Reply(reply))).is_err() {
                     link.close();
                 }
             }
@@ -251,7 +251,7 @@ impl Discovery {
 pub struct DiscoveryLinkService(Weak<Discovery>);
 
 impl DiscoveryLinkService {
-    /// Creates the handler for a registry.
+    /// Creates the link event handler for this node's registry.
     pub fn new(discovery: &Arc<Discovery>) -> Arc<DiscoveryLinkService> {
         Arc::new(DiscoveryLinkService(Arc::downgrade(discovery)))
     }
@@ -273,7 +273,7 @@ impl LinkService for DiscoveryLinkService {
     ) -> Result<(), MalformedFrame> {
         match (self.0.upgrade(), kind) {
             (None, _) => Ok(()),
-            (Some(discovery), LinkKind::Distro) => discovery.on_message(peer, link, frame),
+            (Some(discovery), LinkKind::Distro) => discovery.on_distro_message(peer, link, frame),
             (Some(discovery), LinkKind::Forward) => discovery.on_forward_frame(peer, link, frame),
         }
     }
@@ -286,7 +286,7 @@ impl LinkService for DiscoveryLinkService {
 
     fn was_suspended(&self, kind: LinkKind) -> bool {
         let discovery = self.0.upgrade();
-        discovery.is_some_and(|discovery| discovery.was_suspended_for_link_kind(kind))
+        discovery.is_some_and(|discovery| discovery.is_link_stale_after_pause(kind))
     }
 }
 
@@ -294,24 +294,24 @@ impl LinkService for DiscoveryLinkService {
 mod tests {
     use super::*;
 
-    /// HTTP drops the future of a request whose client has closed the connection.
+    /// The HTTP server drops the future of a request whose client has closed the connection.
     #[test]
     fn abandoned_operation_is_removed() {
         let forwards = PendingForwards::default();
-        let (answer, answered) = oneshot::channel();
-        forwards.lock().requests.insert(7, (LinkId(1), answer));
-        let under_way = PendingForward {
+        let (response, answered) = oneshot::channel();
+        forwards.lock().requests.insert(7, (LinkId(1), response));
+        let in_flight = PendingForward {
             forwards: &forwards,
             id: 7,
-            answered,
+            reply: answered,
         };
         assert_eq!(forwards.in_flight_count(), 1);
-        drop(under_way);
+        drop(in_flight);
         assert_eq!(forwards.in_flight_count(), 0);
-        // The response still arrives.
+        // The response arrives although the request was cancelled.
         let reply = Reply {
             id: 7,
-            done: OperationResult::Yes,
+            result: OperationResult::Success,
             record: None,
         };
         forwards.on_reply(LinkId(1), reply);

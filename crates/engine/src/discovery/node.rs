@@ -12,11 +12,11 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::forward::{InstanceOperation, OperationKind, OperationResult, Reply, Request};
-use super::last_known::{RecordFileWriter, SavedRecords, newest_record_stamp};
 use super::network::{FORWARD_TIMEOUT, PendingForwards};
+use super::record_file::{RecordFileWriter, SavedRecords, newest_record_timestamp};
 use super::response_cache::ResponseCache;
-use super::rows::{RowLoadState, RowLoader};
-use super::watermark::{PreviousRun, RestartInfo, StampWatermark};
+use super::naming_loader::{NamingLoadState, NamingDataLoader};
+use super::watermark::{PreviousRun, RestartInfo, TimestampWatermark};
 use crate::capacity::{Capacity, OWN_RECORDS_MIN};
 use crate::clock;
 use crate::cluster::{Link, LinkKind, Links};
@@ -27,7 +27,7 @@ use domain::distro::{
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
 use domain::naming::{
     BUCKET_COUNT, Clocks, Delta, HeartbeatResult, Instance, InstanceKindMismatch, Kind, Origin, Owner,
-    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Stamp, StampClock,
+    Registration, Registry, RegistryEvent, ReplicatedNamingValue, Timestamp, TimestampClock,
 };
 use domain::seeded::{self, Bug};
 
@@ -42,30 +42,30 @@ const SEND_BATCH_DELAY: Duration = Duration::from_millis(10);
 /// Interval between the sweeps of consecutive buckets for empty services, in milliseconds. All buckets are swept within
 /// 10 s.
 const SWEEP_INTERVAL_MS: u64 = 10_000 / BUCKET_COUNT as u64;
-/// Maximum number of buckets swept in one step after a pause.
+/// Maximum number of registry hash buckets swept for empty services in one step when the sweep has fallen behind.
 const SWEEP_BUCKETS_MAX: u64 = 16;
-/// Duration of a suspension after which other nodes may have dropped this node's records, in milliseconds.
+/// Length of a process pause after which other nodes may have dropped this node's instances, in milliseconds.
 const SUSPENSION_MAX_MS: u64 = GRACE_PERIOD_MS - 5_000;
 
 /// Called with the events of each change, in order. It is called under the lock, so it must not block.
 pub type RegistryEventCallback = Box<dyn Fn(Vec<RegistryEvent>) + Send + Sync>;
 
 /// Reads all naming data from the replicated state. Blocks.
-pub type ReadNamingRows = Box<dyn Fn() -> Result<Vec<ReplicatedNamingValue>> + Send + Sync>;
+pub type ReadNamingDataFn = Box<dyn Fn() -> Result<Vec<ReplicatedNamingValue>> + Send + Sync>;
 
 /// Closes all client connections, because this node has lost their registrations.
-pub type DisconnectClients = Box<dyn Fn() + Send + Sync>;
+pub type DisconnectClientsFn = Box<dyn Fn() + Send + Sync>;
 
 /// Arguments of [`Discovery::open`].
-pub struct DiscoveryParts {
+pub struct DiscoveryParams {
     /// ID of this node.
     pub node: u64,
     /// The data directory. It contains the high-water mark of the logical timestamps.
-    pub folder: PathBuf,
-    /// Receives events.
+    pub data_dir: PathBuf,
+    /// Callback for the change events of the registry.
     pub on_events: RegistryEventCallback,
-    /// Reads the replicated state.
-    pub rows: ReadNamingRows,
+    /// Reads the persistent instances and other naming data from the raft state machine.
+    pub rows: ReadNamingDataFn,
     /// Limits the memory of instances and cached responses.
     pub capacity: Arc<Capacity>,
 }
@@ -77,7 +77,7 @@ pub enum Readiness {
     Ready,
     /// The registry is still loading from other nodes or from the disk.
     Loading,
-    /// Clients of the previous run have not had time yet to register again.
+    /// The node has restarted, and its clients have not had time yet to register again.
     AwaitingClients,
     /// Like [`Readiness::AwaitingClients`], but the saved records of the previous run have been restored. Services with
     /// instances can be served. An empty service may have instances that have not registered again yet
@@ -91,13 +91,13 @@ pub struct Discovery {
     started: Instant,
     /// Wakes the task that runs timers and sends messages.
     changed: Notify,
-    /// Wakes the task that saves records.
+    /// Wakes the task that saves this node's instance records to disk.
     pub(super) unsaved: Notify,
     on_events: RegistryEventCallback,
-    pub(super) rows: ReadNamingRows,
-    hang_up: OnceLock<DisconnectClients>,
-    reserve: Mutex<StampWatermark>,
-    keeper: Mutex<RecordFileWriter>,
+    pub(super) rows: ReadNamingDataFn,
+    disconnect_clients: OnceLock<DisconnectClientsFn>,
+    watermark: Mutex<TimestampWatermark>,
+    record_writer: Mutex<RecordFileWriter>,
     capacity: Arc<Capacity>,
     node: u64,
     /// When timers were last run, in monotonic milliseconds.
@@ -106,13 +106,14 @@ pub struct Discovery {
     hub: OnceLock<Links>,
     pub(super) forwards: PendingForwards,
     /// Held while rendering a response that takes milliseconds.
-    pub(super) long_jobs: Mutex<()>,
+    pub(super) slow_render_lock: Mutex<()>,
     /// True once reads can be served. It stays true unless the registry has to restart.
     ready: AtomicBool,
     /// False while an operator has disabled the expiry of instances without heartbeats.
-    expires: AtomicBool,
-    /// True if the file on disk records that clients will return after a restart, or is being updated to record it.
-    marked: AtomicBool,
+    expiry_enabled: AtomicBool,
+    /// True if the timestamp watermark file records, or is about to record, that clients will register again after
+    /// a restart.
+    in_use_recorded: AtomicBool,
 }
 
 /// The state protected by the registry lock.
@@ -122,13 +123,13 @@ pub(super) struct DiscoveryState {
     /// Replication streams by node.
     pub(super) links: BTreeMap<u64, Link>,
     members: BTreeSet<u64>,
-    pub(super) answers: ResponseCache,
-    pub(super) fed: RowLoadState,
+    pub(super) response_cache: ResponseCache,
+    pub(super) row_load_state: NamingLoadState,
     swept_ms: u64,
     pub(super) last_known: SavedRecords,
-    /// True once all saved records of the previous run are in the registry.
-    pub(super) taken_back: bool,
-    /// Number of the bucket to sweep next.
+    /// True once all instance records that were saved before the restart are back in the registry.
+    pub(super) records_restored: bool,
+    /// Index of the next registry hash bucket to sweep for empty services.
     sweeps: usize,
 }
 
@@ -139,14 +140,14 @@ impl DiscoveryState {
     }
 
     fn readiness(&self, now_ms: u64) -> Readiness {
-        if self.distro.is_loading() || !matches!(self.fed, RowLoadState::Yes) {
+        if self.distro.is_loading() || !matches!(self.row_load_state, NamingLoadState::Loaded) {
             return Readiness::Loading;
         }
         if !self.distro.is_waiting_for_clients(now_ms) {
             return Readiness::Ready;
         }
-        // In a cluster, this node has restored only its own part of the records.
-        if self.taken_back && self.is_single_node() {
+        // In a cluster, this node has restored only its own records.
+        if self.records_restored && self.is_single_node() {
             return Readiness::Provisional;
         }
         Readiness::AwaitingClients
@@ -156,7 +157,7 @@ impl DiscoveryState {
     /// were restarted together and have restored their saved records. A light heartbeat would then make the old record
     /// override the newer one. The instance is treated as unknown instead, and the client registers again with complete
     /// data.
-    fn may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
+    fn record_may_be_outdated(&self, now_ms: u64, operation: &InstanceOperation) -> bool {
         let outdated = |origin: Origin| {
             origin != self.registry.local_origin() && !self.distro.is_origin_connected(origin)
         };
@@ -164,7 +165,7 @@ impl DiscoveryState {
             && self.distro.is_waiting_for_clients(now_ms)
             && self
                 .registry
-                .winning_origin(&operation.service, &operation.endpoint)
+                .newest_record_origin(&operation.service, &operation.endpoint)
                 .is_some_and(outdated)
     }
 
@@ -181,12 +182,12 @@ impl DiscoveryState {
         }
         self.swept_ms = now_ms;
         for _ in 0..due.min(SWEEP_BUCKETS_MAX) {
-            self.registry.sweep_bucket(now_ms, self.sweeps);
-            self.answers.sweep(self.sweeps);
+            self.registry.sweep_empty_services_in_bucket(now_ms, self.sweeps);
+            self.response_cache.sweep(self.sweeps);
             self.sweeps = (self.sweeps + 1) % BUCKET_COUNT;
             if self.sweeps == 0 {
-                self.registry.shrink();
-                self.answers.wide.sweep(&self.registry);
+                self.registry.shrink_to_fit();
+                self.response_cache.oversized.sweep(&self.registry);
             }
         }
     }
@@ -203,16 +204,16 @@ impl fmt::Debug for Discovery {
 pub struct DiscoveryStats {
     /// Number of known services.
     pub services: usize,
-    /// Number of records written by this node.
+    /// Number of instance records written by this node.
     pub own_records: usize,
-    /// Number of records replicated from other nodes.
-    pub copies: usize,
+    /// Number of instance records replicated from other nodes.
+    pub replicated_records: usize,
     /// Memory used by all instances, in bytes.
     pub registry_bytes: usize,
     /// Remaining memory budget for new instances, in bytes.
-    pub room_bytes: usize,
+    pub remaining_bytes: usize,
     /// Size of cached responses, in bytes.
-    pub answer_bytes: usize,
+    pub response_cache_bytes: usize,
     /// Number of forwarded operations awaiting a response.
     pub forwarded: usize,
     /// Statistics of the replication protocol.
@@ -224,41 +225,41 @@ impl Discovery {
     ///
     /// # Errors
     /// The high-water mark cannot be written, or the replicated state cannot be read.
-    pub fn open(parts: DiscoveryParts) -> Result<Arc<Discovery>> {
+    pub fn open(parts: DiscoveryParams) -> Result<Arc<Discovery>> {
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
-        let file = WatermarkFile::in_directory(&parts.folder);
-        let opened = StampWatermark::open(file, wall_ms);
+        let file = WatermarkFile::in_directory(&parts.data_dir);
+        let opened = TimestampWatermark::open(file, wall_ms);
         let PreviousRun {
-            reserve,
+            watermark,
             floor,
             records_floor,
-            held,
-            away_ms,
+            expects_clients,
+            downtime_ms,
         } = opened.map_err(|error| Error::Internal(error.to_string()))?;
         let me = Origin {
             node: parts.node,
-            // This value is higher than that of every previous run, because the high-water mark was above all
-            // timestamps that those runs assigned.
+            // The first timestamp serves as the boot number. It is higher than that of every previous run, because
+            // the stored high-water mark exceeds all timestamps that those runs assigned.
             boot: floor,
         };
         let members = BTreeSet::new();
         let mut distro = Distro::new(me, [], CLOCK_START_MS);
-        let instances = parts.folder.join("instances");
-        let (keeper, last_known) = RecordFileWriter::open(instances, me, away_ms, CLOCK_START_MS);
-        // New operations must rank above those of the previous run, even if the wall clock was set back in the
-        // meantime.
+        let instances = parts.data_dir.join("instances");
+        let (keeper, last_known) = RecordFileWriter::open(instances, me, downtime_ms, CLOCK_START_MS);
+        // New operations must get higher timestamps than those of the previous run, even if the wall clock
+        // was set back in the meantime.
         let clocks = Clocks {
-            lists: StampClock::new(floor, CLOCK_START_MS),
-            records: StampClock::new(
-                records_floor.max(newest_record_stamp(&last_known)),
+            lists: TimestampClock::new(floor, CLOCK_START_MS),
+            records: TimestampClock::new(
+                records_floor.max(newest_record_timestamp(&last_known)),
                 CLOCK_START_MS,
             ),
         };
         let mut registry = Registry::new(me, clocks);
-        registry.set_bytes_max(parts.capacity.registry_bytes_max());
-        registry.replace_replicated(CLOCK_START_MS, (parts.rows)()?);
-        if held || !last_known.is_empty() {
-            distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+        registry.set_memory_limit(parts.capacity.registry_bytes_max());
+        registry.replace_replicated_values(CLOCK_START_MS, (parts.rows)()?);
+        if expects_clients || !last_known.is_empty() {
+            distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
         }
         Ok(Arc::new(Discovery {
             shared: Mutex::new(DiscoveryState {
@@ -266,11 +267,11 @@ impl Discovery {
                 distro,
                 links: BTreeMap::new(),
                 members,
-                answers: ResponseCache::new(Arc::clone(&parts.capacity)),
-                fed: RowLoadState::Yes,
+                response_cache: ResponseCache::new(Arc::clone(&parts.capacity)),
+                row_load_state: NamingLoadState::Loaded,
                 swept_ms: CLOCK_START_MS,
                 last_known,
-                taken_back: false,
+                records_restored: false,
                 sweeps: 0,
             }),
             started: clock::now(),
@@ -278,18 +279,18 @@ impl Discovery {
             unsaved: Notify::new(),
             on_events: parts.on_events,
             rows: parts.rows,
-            hang_up: OnceLock::new(),
-            reserve: Mutex::new(reserve),
-            keeper: Mutex::new(keeper),
+            disconnect_clients: OnceLock::new(),
+            watermark: Mutex::new(watermark),
+            record_writer: Mutex::new(keeper),
             capacity: parts.capacity,
             node: me.node,
             ticked_ms: AtomicU64::new(CLOCK_START_MS),
             hub: OnceLock::new(),
             forwards: PendingForwards::default(),
-            long_jobs: Mutex::default(),
+            slow_render_lock: Mutex::default(),
             ready: AtomicBool::new(false),
-            expires: AtomicBool::new(true),
-            marked: AtomicBool::new(held),
+            expiry_enabled: AtomicBool::new(true),
+            in_use_recorded: AtomicBool::new(expects_clients),
         }))
     }
 
@@ -300,8 +301,8 @@ impl Discovery {
 
     /// Sets the callback that closes client connections when the registry has to restart. Only the first call has an
     /// effect.
-    pub fn set_disconnect_clients(&self, hang_up: DisconnectClients) {
-        let _first = self.hang_up.set(hang_up);
+    pub fn set_disconnect_clients(&self, hang_up: DisconnectClientsFn) {
+        let _first = self.disconnect_clients.set(hang_up);
     }
 
     /// ID of this node.
@@ -311,7 +312,7 @@ impl Discovery {
 
     /// Monotonic time of the registry, in milliseconds.
     pub fn now_ms(&self) -> u64 {
-        CLOCK_START_MS + millis(clock::now() - self.started)
+        CLOCK_START_MS + duration_to_ms(clock::now() - self.started)
     }
 
     /// Updates the registry and publishes the resulting events.
@@ -333,7 +334,7 @@ impl Discovery {
     pub fn execute(&self, operation: InstanceOperation) -> OperationResult {
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        self.execute_at_time(&mut shared, now_ms, operation, Stamp::default())
+        self.execute_at_time(&mut shared, now_ms, operation, Timestamp::default())
     }
 
     fn execute_at_time(
@@ -341,25 +342,25 @@ impl Discovery {
         shared: &mut DiscoveryState,
         now_ms: u64,
         mut operation: InstanceOperation,
-        above: Stamp,
+        above: Timestamp,
     ) -> OperationResult {
-        if matches!(operation.what, OperationKind::Beat { .. }) {
+        if matches!(operation.kind, OperationKind::Beat { .. }) {
             operation.endpoint =
                 shared
                     .registry
                     .heartbeat_target(now_ms, &operation.service, &operation.endpoint);
         }
-        if matches!(operation.what, OperationKind::Beat { full: None })
-            && shared.may_be_outdated(now_ms, &operation)
+        if matches!(operation.kind, OperationKind::Beat { full: None })
+            && shared.record_may_be_outdated(now_ms, &operation)
         {
             return OperationResult::UnknownBeat;
         }
-        let done = execute(&mut shared.registry, now_ms, operation, above);
+        let done = execute_on_registry(&mut shared.registry, now_ms, operation, above);
         self.publish_events(shared);
         match done {
             // The instance may not have been loaded yet. "Unknown" would make the client register again, while another
             // node knows the instance.
-            OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotHere,
+            OperationResult::UnknownBeat if shared.distro.is_loading() => OperationResult::NotExecuted,
             done => done,
         }
     }
@@ -369,48 +370,53 @@ impl Discovery {
     pub(super) fn execute_forwarded(&self, request: Request) -> Option<Reply> {
         let Request {
             id,
-            asked,
-            above,
+            received_timestamp,
+            highest_known_timestamp,
             operation,
         } = request;
         let mut shared = self.lock();
         let now_ms = self.now_ms();
-        if self.since_last_tick_ms(now_ms) > millis(FORWARD_TIMEOUT) {
+        if self.since_last_tick_ms(now_ms) > duration_to_ms(FORWARD_TIMEOUT) {
             return None;
         }
         let registry = &mut shared.registry;
-        registry.observe_operation_stamp(now_ms, asked);
-        let old = registry.logical_times(now_ms).records.0.saturating_sub(asked.0) >= millis(FORWARD_TIMEOUT);
+        registry.observe_operation_timestamp(now_ms, received_timestamp);
+        let old = registry
+            .logical_times(now_ms)
+            .records
+            .0
+            .saturating_sub(received_timestamp.0)
+            >= duration_to_ms(FORWARD_TIMEOUT);
         let places = affected_endpoints(registry, now_ms, &operation);
         let beaten = places
             .iter()
-            .any(|place| registry.highest_stamp(&operation.service, place) > asked);
-        if old || (beaten && !matches!(operation.what, OperationKind::Beat { .. })) {
-            let (done, record) = (OperationResult::NotHere, None);
-            return Some(Reply { id, done, record });
+            .any(|place| registry.highest_timestamp(&operation.service, place) > received_timestamp);
+        if old || (beaten && !matches!(operation.kind, OperationKind::Beat { .. })) {
+            let (result, record) = (OperationResult::NotExecuted, None);
+            return Some(Reply { id, result, record });
         }
-        // The response can carry only one record. The rare operations that change several, such as a move to another
-        // cluster, return the new one; the others arrive by replication.
+        // The response can carry only one record. The rare operations that change several, such as a move to
+        // another cluster, return the new record; the other records arrive by replication.
         let place = places.into_iter().next();
         let (service, endpoint) = (
             operation.service.clone(),
             place.unwrap_or_else(|| operation.endpoint.clone()),
         );
         // Most heartbeats change nothing, so no record has to be returned.
-        let known = match operation.what {
+        let known = match operation.kind {
             OperationKind::Beat { .. } => Some(registry.newest_revision()),
             OperationKind::Register { .. }
             | OperationKind::Deregister
             | OperationKind::DeregisterAnywhere => None,
         };
-        let done = self.execute_at_time(&mut shared, now_ms, operation, above);
+        let result = self.execute_at_time(&mut shared, now_ms, operation, highest_known_timestamp);
         let registry = &shared.registry;
         let is_news = known != Some(registry.newest_revision());
         let record = is_news
             .then(|| registry.heartbeat_record_delta(&service, &endpoint))
             .flatten();
         let record = record.map(|record| (registry.local_origin(), record));
-        Some(Reply { id, done, record })
+        Some(Reply { id, result, record })
     }
 
     /// Applies a record returned by the node that executed an operation. Readers on this node then see the change
@@ -428,9 +434,9 @@ impl Discovery {
 
     /// Returns whether this process was suspended for too long for links of this kind. See
     /// `LinkService::was_suspended`.
-    pub(super) fn was_suspended_for_link_kind(&self, kind: LinkKind) -> bool {
+    pub(super) fn is_link_stale_after_pause(&self, kind: LinkKind) -> bool {
         let bound_ms = match kind {
-            LinkKind::Forward => millis(FORWARD_TIMEOUT),
+            LinkKind::Forward => duration_to_ms(FORWARD_TIMEOUT),
             LinkKind::Distro => SUSPENSION_MAX_MS,
         };
         self.since_last_tick_ms(self.now_ms()) > bound_ms
@@ -438,7 +444,7 @@ impl Discovery {
 
     /// Returns the node that must execute an operation, this node's logical time, and the highest timestamp that this
     /// node knows for the instance.
-    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Stamp, Stamp) {
+    pub(super) fn route_operation(&self, operation: &InstanceOperation) -> (u64, Timestamp, Timestamp) {
         let shared = self.lock();
         let registry = &shared.registry;
         let to = shared.responsible_node(&operation.service);
@@ -446,7 +452,7 @@ impl Discovery {
         (
             to,
             asked,
-            registry.highest_stamp(&operation.service, &operation.endpoint),
+            registry.highest_timestamp(&operation.service, &operation.endpoint),
         )
     }
 
@@ -507,7 +513,7 @@ impl Discovery {
         self.wake();
     }
 
-    /// Runs timers and the replication protocol soon.
+    /// Wakes the task that runs the timers and the replication protocol.
     pub(super) fn wake(&self) {
         self.changed.notify_one();
     }
@@ -518,11 +524,11 @@ impl Discovery {
         let registry = &shared.registry;
         DiscoveryStats {
             services: registry.service_count(),
-            own_records: registry.own_record_count(),
-            copies: registry.origins().map(|(_, _, records)| records).sum(),
-            registry_bytes: registry.bytes(),
-            room_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
-            answer_bytes: shared.answers.bytes(),
+            own_records: registry.local_record_count(),
+            replicated_records: registry.replicated_origins().map(|(_, _, records)| records).sum(),
+            registry_bytes: registry.memory_bytes(),
+            remaining_bytes: registry.remaining_capacity_bytes(OWN_RECORDS_MIN),
+            response_cache_bytes: shared.response_cache.size_bytes(),
             forwarded: self.forwards.in_flight_count(),
             distro: shared.distro.stats(registry),
         }
@@ -530,10 +536,10 @@ impl Discovery {
 
     /// Sets whether instances without heartbeats become unhealthy and are removed on this node. Enabling expiry resets
     /// all deadlines.
-    pub fn set_expiry(&self, expires: bool) {
-        let before = self.expires.swap(expires, Ordering::AcqRel);
+    pub fn set_expiry_enabled(&self, expires: bool) {
+        let before = self.expiry_enabled.swap(expires, Ordering::AcqRel);
         if expires && !before {
-            self.update(Registry::renew_deadlines);
+            self.update(Registry::renew_heartbeat_deadlines);
         }
     }
 
@@ -542,7 +548,7 @@ impl Discovery {
     /// # Cancel safety
     /// Nothing is lost if the future is dropped.
     pub async fn run(self: Arc<Self>) {
-        let (mut turned, mut reads) = (clock::now(), RowLoader::default());
+        let (mut turned, mut reads) = (clock::now(), NamingDataLoader::default());
         loop {
             tokio::select! {
                 () = self.changed.notified() => sleep_until(turned + SEND_BATCH_DELAY).await,
@@ -550,8 +556,8 @@ impl Discovery {
             }
             self.run_tick();
             turned = clock::now();
-            self.read_rows(&mut reads);
-            if let Some(known) = self.watermark_update_due() {
+            self.start_load_if_needed(&mut reads);
+            if let Some(known) = self.pending_watermark_update() {
                 let this = Arc::clone(&self);
                 let renewed = tokio::task::spawn_blocking(move || this.renew_watermark(known));
                 if renewed.await.is_err() {
@@ -572,8 +578,8 @@ impl Discovery {
             && shared.is_single_node()
             && shared.last_known.is_empty()
             && registry.service_count() == 0
-            && registry.own_record_count() == 0
-            && !self.marked.load(Ordering::Relaxed)
+            && registry.local_record_count() == 0
+            && !self.in_use_recorded.load(Ordering::Relaxed)
     }
 
     /// Runs the timers and sends the messages that are due.
@@ -582,13 +588,13 @@ impl Discovery {
         let now_ms = self.now_ms();
         let late_ms = self.since_last_tick_ms(now_ms);
         let begun_anew =
-            late_ms > millis(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
+            late_ms > duration_to_ms(FORWARD_TIMEOUT) && self.handle_suspension(&mut shared, now_ms, late_ms);
         self.ticked_ms.store(now_ms, Ordering::Release);
         let this = &mut *shared;
-        this.registry.set_bytes_max(self.capacity.registry_bytes_max());
-        if !self.expires.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
+        this.registry.set_memory_limit(self.capacity.registry_bytes_max());
+        if !self.expiry_enabled.load(Ordering::Acquire) || seeded::is_enabled(Bug::DeadStay) {
             // Instances do not expire, but tombstones and data retained for returning clients expire as usual.
-            this.registry.renew_deadlines(now_ms);
+            this.registry.renew_heartbeat_deadlines(now_ms);
         }
         let more_rings = this.registry.tick(now_ms);
         this.sweep(now_ms);
@@ -605,16 +611,16 @@ impl Discovery {
         if more_rings {
             self.wake();
         }
-        self.wake_if_due(this);
+        self.wake_if_unsent_changes(this);
         drop(shared);
-        if let Some(hang_up) = self.hang_up.get().filter(|_| begun_anew) {
+        if let Some(hang_up) = self.disconnect_clients.get().filter(|_| begun_anew) {
             hang_up();
         }
     }
 
-    /// Handles a suspension of this process. Forwarded operations that arrived in the meantime are dropped. If other
-    /// nodes may have dropped this node's records, restarts the registry and returns true; clients then register again
-    /// as after a server restart.
+    /// Handles a pause of this process (such as SIGSTOP or a frozen VM). Forwarded operations that arrived in the
+    /// meantime are dropped. If other nodes may have dropped this node's records, restarts the registry and returns
+    /// true; clients then register again as after a server restart.
     fn handle_suspension(&self, shared: &mut DiscoveryState, now_ms: u64, late_ms: u64) -> bool {
         tracing::warn!(
             late_ms,
@@ -624,10 +630,10 @@ impl Discovery {
         if let Some(links) = self.hub.get() {
             links.reset(LinkKind::Forward);
         }
-        // Without other members, no node can have dropped the records.
+        // Without other members, no node can have dropped this node's instances during the process pause.
         if late_ms <= SUSPENSION_MAX_MS || shared.is_single_node() {
-            // Heartbeats could not be received during the suspension.
-            shared.registry.renew_deadlines(now_ms);
+            // Heartbeats could not be received while this process was paused.
+            shared.registry.renew_heartbeat_deadlines(now_ms);
             return false;
         }
         tracing::warn!(
@@ -638,8 +644,8 @@ impl Discovery {
             links.reset(LinkKind::Distro);
         }
         self.ready.store(false, Ordering::Release);
-        // The timestamps of instance lists must continue above all timestamps of this run, as after a restart. Those of
-        // operations continue normally.
+        // The timestamps of instance lists must continue above all timestamps of this run, as after a
+        // restart. The timestamps of operations continue normally.
         let times = shared.registry.logical_times(now_ms);
         let boot = times.lists.0;
         let me = Origin {
@@ -649,21 +655,21 @@ impl Discovery {
         shared.registry = Registry::new(
             me,
             Clocks {
-                lists: StampClock::new(times.lists.0, now_ms),
-                records: StampClock::new(times.records.0, now_ms),
+                lists: TimestampClock::new(times.lists.0, now_ms),
+                records: TimestampClock::new(times.records.0, now_ms),
             },
         );
-        shared.fed = RowLoadState::No;
+        shared.row_load_state = NamingLoadState::NotLoaded;
         shared.distro = Distro::new(me, shared.members.iter().copied(), now_ms);
         shared.links.clear();
-        shared.answers = ResponseCache::new(Arc::clone(&self.capacity));
+        shared.response_cache = ResponseCache::new(Arc::clone(&self.capacity));
         shared.last_known = SavedRecords::new();
-        shared.taken_back = false;
-        shared.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS);
+        shared.records_restored = false;
+        shared.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS);
         true
     }
 
-    fn watermark_update_due(&self) -> Option<RestartInfo> {
+    fn pending_watermark_update(&self) -> Option<RestartInfo> {
         let known = self.restart_info();
         self.lock_watermark().is_rewrite_due(known).then_some(known)
     }
@@ -672,8 +678,8 @@ impl Discovery {
         let (times, in_use) = {
             let shared = self.lock();
             let registry = &shared.registry;
-            let copies = registry.origins().any(|(_, _, records)| records > 0);
-            let in_use = copies || registry.own_record_count() > 0;
+            let copies = registry.replicated_origins().any(|(_, _, records)| records > 0);
+            let in_use = copies || registry.local_record_count() > 0;
             (registry.logical_times(self.now_ms()), in_use)
         };
         let wall_ms = u64::try_from(clock::wall_ms()).unwrap_or_default();
@@ -684,19 +690,19 @@ impl Discovery {
         }
     }
 
-    /// Writes the high-water mark. Blocks.
+    /// Writes a higher upper bound for the logical timestamps to disk. Blocks.
     fn renew_watermark(&self, known: RestartInfo) {
-        self.marked.store(known.in_use, Ordering::Relaxed);
+        self.in_use_recorded.store(known.in_use, Ordering::Relaxed);
         self.lock_watermark().renew(known);
     }
 
     /// Persists the state that the next run needs. Must be called when no more changes can happen. Blocks.
     pub fn close(&self) {
-        self.lock_watermark().release_unused(self.restart_info());
-        self.save_now();
+        self.lock_watermark().lower_to_last_timestamp(self.restart_info());
+        self.save_records_now();
     }
 
-    /// Publishes events and wakes the sending task.
+    /// Publishes the registry's change events, and wakes the task that replicates changes to peers.
     pub(super) fn publish_events(&self, shared: &mut DiscoveryState) {
         let events = shared.registry.take_events();
         if events.is_empty() {
@@ -705,20 +711,20 @@ impl Discovery {
         self.unsaved.notify_one();
         for event in &events {
             if let RegistryEvent::Vanished { service, .. } = event {
-                shared.answers.remove_service(service);
+                shared.response_cache.remove_service(service);
             }
         }
         (self.on_events)(events);
-        // The very first instance is recorded on disk, because its client will return after a restart. Otherwise the
-        // next run would immediately report the service as empty.
-        if !self.marked.load(Ordering::Relaxed) {
+        // The first registration is noted on disk, because its client will register again after a restart.
+        // Otherwise the next run would immediately report the service as empty.
+        if !self.in_use_recorded.load(Ordering::Relaxed) {
             self.wake();
         }
-        self.wake_if_due(shared);
+        self.wake_if_unsent_changes(shared);
     }
 
     /// Wakes the task that sends changes to peers, if there are any.
-    pub(super) fn wake_if_due(&self, shared: &DiscoveryState) {
+    pub(super) fn wake_if_unsent_changes(&self, shared: &DiscoveryState) {
         if !shared.links.is_empty() && shared.distro.needs_poll(&shared.registry) {
             self.wake();
         }
@@ -730,22 +736,22 @@ impl Discovery {
     }
 
     pub(super) fn lock_record_writer(&self) -> MutexGuard<'_, RecordFileWriter> {
-        self.keeper.lock().unwrap_or_else(PoisonError::into_inner)
+        self.record_writer.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn lock_watermark(&self) -> MutexGuard<'_, StampWatermark> {
-        self.reserve.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock_watermark(&self) -> MutexGuard<'_, TimestampWatermark> {
+        self.watermark.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-fn millis(duration: Duration) -> u64 {
+fn duration_to_ms(duration: Duration) -> u64 {
     // Cannot overflow for 500 million years.
     duration.as_millis() as u64
 }
 
 /// The instances that an operation applies to.
 fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOperation) -> Vec<Endpoint> {
-    match operation.what {
+    match operation.kind {
         OperationKind::DeregisterAnywhere => {
             registry.find_in_any_cluster(&operation.service, &operation.endpoint, Kind::Ephemeral)
         }
@@ -757,49 +763,49 @@ fn affected_endpoints(registry: &Registry, now_ms: u64, operation: &InstanceOper
 }
 
 /// Executes an operation on the registry of this node.
-fn execute(
+fn execute_on_registry(
     registry: &mut Registry,
     now_ms: u64,
     operation: InstanceOperation,
-    above: Stamp,
+    highest_known_timestamp: Timestamp,
 ) -> OperationResult {
     let InstanceOperation {
         service,
         endpoint,
-        what,
+        kind,
     } = operation;
     let full = registry.remaining_capacity(OWN_RECORDS_MIN) == 0;
     let goes = matches!(
-        what,
+        kind,
         OperationKind::Deregister | OperationKind::DeregisterAnywhere
     );
     if full && !goes && registry.instance(&service, &endpoint).is_none() {
         return OperationResult::Full;
     }
-    match what {
+    match kind {
         OperationKind::Register { instance, healthy } => {
             let registration = Registration {
                 instance: Instance::clone(&instance),
                 healthy,
-                above,
+                highest_known_timestamp,
             };
-            match registry.register_forwarded(now_ms, &Owner::Beats, &service, &endpoint, registration) {
+            match registry.register_forwarded(now_ms, &Owner::Heartbeats, &service, &endpoint, registration) {
                 Ok(()) => {
                     registry.remove_from_other_clusters(now_ms, &service, &endpoint);
-                    OperationResult::Yes
+                    OperationResult::Success
                 }
                 Err(InstanceKindMismatch { holds, .. }) => OperationResult::WrongKind(holds),
             }
         }
         OperationKind::Deregister => {
             registry.deregister_http(now_ms, &service, &endpoint);
-            OperationResult::Yes
+            OperationResult::Success
         }
         OperationKind::DeregisterAnywhere => {
             for place in registry.find_in_any_cluster(&service, &endpoint, Kind::Ephemeral) {
                 registry.deregister_http(now_ms, &service, &place);
             }
-            OperationResult::Yes
+            OperationResult::Success
         }
         // Persistent instances have no heartbeats. (A light heartbeat gets "not found", as in Nacos.)
         OperationKind::Beat { full: Some(_) }
@@ -813,7 +819,7 @@ fn execute(
         OperationKind::Beat { full } => {
             let full = full.map(|instance| Instance::clone(&instance));
             match registry.heartbeat(now_ms, &service, &endpoint, full) {
-                HeartbeatResult::Taken { interval_ms } => OperationResult::Beat { interval_ms },
+                HeartbeatResult::Accepted { interval_ms } => OperationResult::Beat { interval_ms },
                 HeartbeatResult::Unknown => OperationResult::UnknownBeat,
             }
         }

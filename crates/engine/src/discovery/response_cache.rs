@@ -7,12 +7,12 @@ use std::sync::Arc;
 use bytes::Bytes;
 use proto::nacos::naming as wire;
 
-use super::oversized::OversizedServices;
+use super::oversized_services::OversizedServices;
 use crate::capacity::Capacity;
 use crate::shared_json::SharedJson;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{
-    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Stamp,
+    BUCKET_COUNT, Filter, HEARTBEAT_INTERVAL_MS, InstanceView, Metadata, Registry, ServiceSnapshot, Timestamp,
     View, bucket_index, preserved,
 };
 
@@ -24,8 +24,8 @@ const IDLE_SWEEPS: u8 = 3;
 const RESPONSES_PER_SERVICE_MAX: usize = 16;
 /// Approximate number of services scanned per eviction. This bounds the time under the lock.
 const EVICTION_SCAN_SERVICES: usize = 10_000;
-/// For a service with at least this many instances, the source data of the responses is cached as well. Copying it
-/// costs about 50 ns per instance.
+/// For a service with at least this many instances, the instance snapshot from which responses are rendered is
+/// cached as well. Copying it costs about 50 ns per instance.
 const LARGE_SERVICE_HOSTS: usize = 256;
 /// Rendering this many instances takes about a millisecond. Such lists are rendered outside the registry lock: under
 /// it, they would delay responses for small services by up to 20 ms.
@@ -58,7 +58,7 @@ impl ResponseFormat {
         }
     }
 
-    /// A service with default values in exactly the fields of this format.
+    /// An empty service response that has exactly the fields of this format.
     pub fn empty_service(self) -> wire::ServiceInfo<'static> {
         wire::ServiceInfo {
             all_ips_2x: (self != ResponseFormat::Grpc3).then_some(false),
@@ -77,15 +77,15 @@ pub(super) struct ResponseCache {
     by_service: CacheBuckets,
     /// The bucket at which the next eviction scan begins.
     next_bucket: usize,
-    /// Size of all cached responses and their source data.
+    /// Size of all cached responses and the instance snapshots from which they are rendered.
     bytes: usize,
     /// Limits `bytes`. Above the limit the least recently used responses are evicted; the next reader renders them
     /// again.
     capacity: Arc<Capacity>,
     /// Number of responses served so far. It acts as a logical clock for the age of cached responses.
-    given: u64,
+    read_sequence: u64,
     /// Services whose responses are close to or above the size limit of some SDKs.
-    pub(super) wide: OversizedServices,
+    pub(super) oversized: OversizedServices,
 }
 
 /// One map per registry bucket, so that no step visits or copies the responses of all services.
@@ -118,23 +118,23 @@ impl CacheBuckets {
 #[derive(Debug)]
 struct ServiceResponses {
     /// Logical timestamp of the cached service state.
-    content: Stamp,
-    /// Source data for rendering responses with other filters; only cached for a large service.
-    whole: Option<Arc<ServiceSnapshot>>,
+    content_timestamp: Timestamp,
+    /// Instance snapshot for rendering responses with other filters; only cached for a large service.
+    snapshot: Option<Arc<ServiceSnapshot>>,
     ready: Vec<CachedResponse>,
 }
 
 #[derive(Debug)]
 struct CachedResponse {
     filter: Filter,
-    form: ResponseFormat,
+    format: ResponseFormat,
     /// The timestamp (`lastRefTime`) contained in `json`.
-    stamp: Stamp,
+    stamp: Timestamp,
     json: SharedJson,
     /// Number of sweeps since the last read.
     idle: u8,
-    /// Value of [`ResponseCache::given`] at the last read.
-    given: u64,
+    /// Value of [`ResponseCache::read_sequence`] at the last read.
+    last_read: u64,
 }
 
 /// Result of a cache lookup.
@@ -151,40 +151,42 @@ pub(super) enum ResponseLookup {
 pub(super) struct RenderJob {
     service: ServiceKey,
     filter: Filter,
-    form: ResponseFormat,
-    content: Stamp,
-    stamp: Stamp,
+    format: ResponseFormat,
+    content_timestamp: Timestamp,
+    stamp: Timestamp,
     from: RenderSource,
 }
 
 #[derive(Debug)]
 enum RenderSource {
-    Whole(Arc<ServiceSnapshot>),
+    Snapshot(Arc<ServiceSnapshot>),
     /// A cached response that is identical except for a lower timestamp.
-    Before(SharedJson),
+    PreviousResponse(SharedJson),
 }
 
 impl RenderJob {
     /// True if rendering takes long enough to delay other tasks on this thread.
     pub(super) fn is_slow(&self) -> bool {
         match &self.from {
-            RenderSource::Before(_) => false,
-            RenderSource::Whole(whole) => whole.len() >= SLOW_RENDER_HOSTS,
+            RenderSource::PreviousResponse(_) => false,
+            RenderSource::Snapshot(whole) => whole.len() >= SLOW_RENDER_HOSTS,
         }
     }
 
-    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses share all
-    /// bytes before it.
+    /// Renders the response. Each new subscriber raises the timestamp (`lastRefTime`), so gRPC responses
+    /// share all bytes before that field.
     pub(super) fn render_response(&self) -> SharedJson {
         match &self.from {
-            RenderSource::Before(json) => json.with_rest(replace_timestamp(json.rest(), self.stamp)),
-            RenderSource::Whole(whole) => {
+            RenderSource::PreviousResponse(json) => {
+                json.with_suffix(replace_timestamp(json.suffix(), self.stamp))
+            }
+            RenderSource::Snapshot(whole) => {
                 let view = View {
                     stamp: self.stamp,
                     ..whole.view(&self.filter)
                 };
-                let json = render(&self.service, &self.filter, self.form, &view);
-                let shared_bytes = match self.form {
+                let json = render(&self.service, &self.filter, self.format, &view);
+                let shared_bytes = match self.format {
                     ResponseFormat::Grpc | ResponseFormat::Grpc3 => {
                         last_ref_time_offset(&json).unwrap_or_default()
                     }
@@ -197,16 +199,16 @@ impl RenderJob {
 }
 
 impl ServiceResponses {
-    fn for_stamp(content: Stamp) -> ServiceResponses {
+    fn empty_at_timestamp(content_timestamp: Timestamp) -> ServiceResponses {
         ServiceResponses {
-            content,
-            whole: None,
+            content_timestamp,
+            snapshot: None,
             ready: Vec::new(),
         }
     }
 
-    fn bytes(&self) -> usize {
-        let whole = self.whole.as_ref().map_or(0, |whole| whole.bytes());
+    fn size_bytes(&self) -> usize {
+        let whole = self.snapshot.as_ref().map_or(0, |whole| whole.memory_bytes());
         whole
             + self
                 .ready
@@ -215,36 +217,36 @@ impl ServiceResponses {
                 .sum::<usize>()
     }
 
-    /// Value of [`ResponseCache::given`] at the last read.
+    /// Value of [`ResponseCache::read_sequence`] at the last read.
     fn last_used(&self) -> u64 {
         self.ready
             .iter()
-            .map(|ready| ready.given)
+            .map(|ready| ready.last_read)
             .max()
             .unwrap_or_default()
     }
 
     fn find_cached(&mut self, filter: &Filter, form: ResponseFormat) -> Option<&mut CachedResponse> {
         let mut all = self.ready.iter_mut();
-        all.find(|ready| ready.form == form && ready.filter == *filter)
+        all.find(|ready| ready.format == form && ready.filter == *filter)
     }
 
     /// Caches a response. It replaces an older one for the same filter and format; if the service has too many, the
     /// least recently used one is evicted.
-    fn insert(&mut self, answer: CachedResponse) {
-        if let Some(ready) = self.find_cached(&answer.filter, answer.form) {
-            if ready.stamp < answer.stamp {
-                *ready = answer;
+    fn insert(&mut self, response: CachedResponse) {
+        if let Some(ready) = self.find_cached(&response.filter, response.format) {
+            if ready.stamp < response.stamp {
+                *ready = response;
             }
             return;
         }
         if self.ready.len() >= RESPONSES_PER_SERVICE_MAX {
             let ages = self.ready.iter().enumerate();
-            if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.given) {
+            if let Some((oldest, _)) = ages.min_by_key(|(_, ready)| ready.last_read) {
                 self.ready.swap_remove(oldest);
             }
         }
-        self.ready.push(answer);
+        self.ready.push(response);
     }
 }
 
@@ -263,41 +265,41 @@ impl ResponseCache {
         now_ms: u64,
         service: &ServiceKey,
         filter: &Filter,
-        form: ResponseFormat,
+        format: ResponseFormat,
     ) -> ResponseLookup {
-        let Some((content, stamp)) = registry.service_stamps(service) else {
+        let Some((content_timestamp, stamp)) = registry.service_timestamps(service) else {
             // The timestamp is lower than any assigned to a registration in the same millisecond, so that the client
             // accepts the next list.
-            let Stamp(now) = registry.logical_times(now_ms).lists;
+            let Timestamp(now) = registry.logical_times(now_ms).lists;
             let view = View {
-                stamp: Stamp(now.saturating_sub(1)),
+                stamp: Timestamp(now.saturating_sub(1)),
                 ..View::default()
             };
-            return ResponseLookup::Ready(render(service, filter, form, &view).into());
+            return ResponseLookup::Ready(render(service, filter, format, &view).into());
         };
-        self.given += 1;
-        let given = self.given;
+        self.read_sequence += 1;
+        let given = self.read_sequence;
         let shown = self.by_service.get_mut(service);
-        let mut shown = shown.filter(|shown| shown.content == content);
+        let mut shown = shown.filter(|shown| shown.content_timestamp == content_timestamp);
         let mut before = None;
-        if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, form)) {
-            (ready.idle, ready.given) = (0, given);
+        if let Some(ready) = shown.as_mut().and_then(|shown| shown.find_cached(filter, format)) {
+            (ready.idle, ready.last_read) = (0, given);
             if ready.stamp == stamp {
                 return ResponseLookup::Ready(ready.json.clone());
             }
-            before = Some(RenderSource::Before(ready.json.clone()));
+            before = Some(RenderSource::PreviousResponse(ready.json.clone()));
         }
-        let whole = shown.and_then(|shown| shown.whole.clone());
+        let whole = shown.and_then(|shown| shown.snapshot.clone());
         let from = match (before, whole) {
             (Some(before), _) => before,
-            (None, Some(whole)) => RenderSource::Whole(whole),
-            (None, None) => RenderSource::Whole(self.all_instances(registry, content, service)),
+            (None, Some(whole)) => RenderSource::Snapshot(whole),
+            (None, None) => RenderSource::Snapshot(self.all_instances(registry, content_timestamp, service)),
         };
         ResponseLookup::Job(Box::new(RenderJob {
             service: service.clone(),
             filter: filter.clone(),
-            form,
-            content,
+            format,
+            content_timestamp,
             stamp,
             from,
         }))
@@ -307,21 +309,23 @@ impl ResponseCache {
     fn all_instances(
         &mut self,
         registry: &Registry,
-        content: Stamp,
+        content: Timestamp,
         service: &ServiceKey,
     ) -> Arc<ServiceSnapshot> {
         let whole = Arc::new(registry.service_snapshot(service).unwrap_or_default());
         if whole.len() >= LARGE_SERVICE_HOSTS {
-            self.update_entry(service, content, |shown| shown.whole = Some(Arc::clone(&whole)));
+            self.update_entry(service, content, |shown| {
+                shown.snapshot = Some(Arc::clone(&whole))
+            });
         }
         whole
     }
 
-    /// The result of a job if another reader has rendered it in the meantime.
+    /// The response for a render job, if another reader has rendered it in the meantime.
     pub(super) fn find_concurrently_rendered(&mut self, job: &RenderJob) -> Option<SharedJson> {
         let shown = self.by_service.get_mut(&job.service);
-        let shown = shown.filter(|shown| shown.content == job.content)?;
-        let ready = shown.find_cached(&job.filter, job.form)?;
+        let shown = shown.filter(|shown| shown.content_timestamp == job.content_timestamp)?;
+        let ready = shown.find_cached(&job.filter, job.format)?;
         (ready.stamp >= job.stamp).then(|| ready.json.clone())
     }
 
@@ -330,45 +334,53 @@ impl ResponseCache {
         let RenderJob {
             service,
             filter,
-            form,
-            content,
+            format,
+            content_timestamp,
             stamp,
             ..
         } = job;
-        self.wide
-            .record(&service, content, json.size_bytes(), filter == Filter::default());
-        if registry.service_stamps(&service).map(|(content, _)| content) != Some(content) {
+        self.oversized.record(
+            &service,
+            content_timestamp,
+            json.size_bytes(),
+            filter == Filter::default(),
+        );
+        if registry
+            .service_timestamps(&service)
+            .map(|(content_timestamp, _)| content_timestamp)
+            != Some(content_timestamp)
+        {
             return;
         }
-        let answer = CachedResponse {
+        let response = CachedResponse {
             filter,
-            form,
+            format,
             stamp,
             json: json.clone(),
             idle: 0,
-            given: self.given,
+            last_read: self.read_sequence,
         };
-        self.update_entry(&service, content, |shown| shown.insert(answer));
+        self.update_entry(&service, content_timestamp, |shown| shown.insert(response));
     }
 
     /// Updates the cache entry of a service. Data that reflects an earlier state is dropped first.
     fn update_entry(
         &mut self,
         service: &ServiceKey,
-        content: Stamp,
+        content: Timestamp,
         change: impl FnOnce(&mut ServiceResponses),
     ) {
         while self.bytes > self.capacity.response_cache_bytes_max() {
             self.evict_oldest();
         }
         let shown = self.by_service.bucket_for_service(service).entry(service.clone());
-        let shown = shown.or_insert_with(|| ServiceResponses::for_stamp(content));
-        self.bytes -= shown.bytes();
-        if shown.content != content {
-            *shown = ServiceResponses::for_stamp(content);
+        let shown = shown.or_insert_with(|| ServiceResponses::empty_at_timestamp(content));
+        self.bytes -= shown.size_bytes();
+        if shown.content_timestamp != content {
+            *shown = ServiceResponses::empty_at_timestamp(content);
         }
         change(shown);
-        self.bytes += shown.bytes();
+        self.bytes += shown.size_bytes();
     }
 
     /// Scans the next buckets for the least recently read services and evicts their responses: a quarter of the bytes
@@ -378,7 +390,7 @@ impl ResponseCache {
         let mut ages: Vec<(u64, usize)> = Vec::new();
         while buckets.len() < BUCKET_COUNT && ages.len() < EVICTION_SCAN_SERVICES {
             let stored = self.by_service.bucket(buckets.end).values();
-            ages.extend(stored.map(|shown| (shown.last_used(), shown.bytes())));
+            ages.extend(stored.map(|shown| (shown.last_used(), shown.size_bytes())));
             buckets.end += 1;
         }
         self.next_bucket = buckets.end % BUCKET_COUNT;
@@ -395,7 +407,7 @@ impl ResponseCache {
                 .by_service
                 .bucket(bucket)
                 .extract_if(|_, shown| is_old(shown));
-            self.bytes -= dropped.map(|(_, shown)| shown.bytes()).sum::<usize>();
+            self.bytes -= dropped.map(|(_, shown)| shown.size_bytes()).sum::<usize>();
         }
     }
 
@@ -404,14 +416,14 @@ impl ResponseCache {
     pub(super) fn sweep(&mut self, bucket: usize) {
         let stored = self.by_service.bucket(bucket);
         stored.retain(|_, shown| {
-            self.bytes -= shown.bytes();
+            self.bytes -= shown.size_bytes();
             shown.ready.retain_mut(|ready| {
                 ready.idle += 1;
                 ready.idle < IDLE_SWEEPS
             });
             shown.ready.shrink_to_fit();
             let keep = !shown.ready.is_empty();
-            self.bytes += if keep { shown.bytes() } else { 0 };
+            self.bytes += if keep { shown.size_bytes() } else { 0 };
             keep
         });
         stored.shrink_to(stored.len() * 2);
@@ -420,17 +432,17 @@ impl ResponseCache {
     /// Evicts the responses of a service that has become empty.
     pub(super) fn remove_service(&mut self, service: &ServiceKey) {
         if let Some(shown) = self.by_service.bucket_for_service(service).remove(service) {
-            self.bytes -= shown.bytes();
+            self.bytes -= shown.size_bytes();
         }
     }
 
     /// Total size of the cache, in bytes.
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn size_bytes(&self) -> usize {
         self.bytes
     }
 }
 
-/// A response without instances, for servers built with a deliberate bug.
+/// A response without instances, for bug injection in tests.
 pub(super) fn empty_response(
     registry: &Registry,
     service: &ServiceKey,
@@ -439,7 +451,7 @@ pub(super) fn empty_response(
 ) -> SharedJson {
     let view = View {
         stamp: registry
-            .service_stamps(service)
+            .service_timestamps(service)
             .map(|(_, stamp)| stamp)
             .unwrap_or_default(),
         ..View::default()
@@ -457,7 +469,7 @@ fn last_ref_time_offset(bytes: &[u8]) -> Option<usize> {
 }
 
 /// Returns a copy of a response, or of its suffix, with a different timestamp (`lastRefTime`).
-fn replace_timestamp(bytes: &[u8], stamp: Stamp) -> Bytes {
+fn replace_timestamp(bytes: &[u8], stamp: Timestamp) -> Bytes {
     let Some(at) = last_ref_time_offset(bytes).map(|at| at + LAST_REF_TIME_KEY.len()) else {
         return Bytes::copy_from_slice(bytes);
     };
@@ -549,9 +561,9 @@ pub fn instance_id(service: &ServiceKey, endpoint: &Endpoint, metadata: &Metadat
 mod tests {
     use super::*;
     use domain::model::NamespaceId;
-    use domain::naming::{Instance, Origin, Owner, StampClock};
+    use domain::naming::{Instance, Origin, Owner, TimestampClock};
 
-    fn service() -> ServiceKey {
+    fn service_key() -> ServiceKey {
         ServiceKey::new(&NamespaceId::default(), "g", "s")
     }
 
@@ -562,28 +574,35 @@ mod tests {
         }
     }
 
-    fn registry(hosts: u16) -> Registry {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+    fn test_registry(hosts: u16) -> Registry {
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         (1..=hosts).for_each(|port| register(&mut registry, port));
         registry
     }
 
     fn register(registry: &mut Registry, port: u16) {
         let place = Endpoint::new("10.0.0.1", port, "");
-        let done = registry.register(0, &Owner::Beats, &service(), &place, Instance::default(), true);
+        let done = registry.register(
+            0,
+            &Owner::Heartbeats,
+            &service_key(),
+            &place,
+            Instance::default(),
+            true,
+        );
         assert_eq!(done, Ok(()));
     }
 
     /// The render job for a query; `None` if the response is cached.
     fn render_job(
-        answers: &mut ResponseCache,
+        responses: &mut ResponseCache,
         registry: &Registry,
         clusters: &str,
     ) -> Option<Box<RenderJob>> {
-        match answers.find(
+        match responses.find(
             registry,
             0,
-            &service(),
+            &service_key(),
             &cluster_filter(clusters),
             ResponseFormat::Http,
         ) {
@@ -592,90 +611,94 @@ mod tests {
         }
     }
 
-    fn is_cached(answers: &mut ResponseCache, registry: &Registry, clusters: &str) -> bool {
-        let Some(job) = render_job(answers, registry, clusters) else {
+    fn is_cached(responses: &mut ResponseCache, registry: &Registry, clusters: &str) -> bool {
+        let Some(job) = render_job(responses, registry, clusters) else {
             return true;
         };
         let bytes = job.render_response();
-        answers.store(registry, *job, &bytes);
+        responses.store(registry, *job, &bytes);
         false
     }
 
     #[test]
     fn stale_response_is_not_cached() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(2));
-        let old = render_job(&mut answers, &registry, "").expect("nothing is ready");
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(2));
+        let old = render_job(&mut responses, &registry, "").expect("nothing is ready");
         let bytes = old.render_response();
         register(&mut registry, 3);
-        answers.store(&registry, *old, &bytes);
-        assert_eq!(answers.bytes(), 0);
-        assert!(!is_cached(&mut answers, &registry, ""));
-        assert!(is_cached(&mut answers, &registry, ""));
+        responses.store(&registry, *old, &bytes);
+        assert_eq!(responses.size_bytes(), 0);
+        assert!(!is_cached(&mut responses, &registry, ""));
+        assert!(is_cached(&mut responses, &registry, ""));
         register(&mut registry, 4);
-        assert!(!is_cached(&mut answers, &registry, ""));
+        assert!(!is_cached(&mut responses, &registry, ""));
     }
 
     #[test]
     fn lower_timestamp_does_not_replace_cached_response() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
-        assert!(!is_cached(&mut answers, &registry, ""));
-        registry.raise_stamp(0, &service());
-        let lower = render_job(&mut answers, &registry, "").expect("another stamp");
-        assert!(matches!(lower.from, RenderSource::Before(_)));
-        registry.raise_stamp(0, &service());
-        assert!(!is_cached(&mut answers, &registry, ""));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        assert!(!is_cached(&mut responses, &registry, ""));
+        registry.raise_timestamp(0, &service_key());
+        let lower = render_job(&mut responses, &registry, "").expect("another stamp");
+        assert!(matches!(lower.from, RenderSource::PreviousResponse(_)));
+        registry.raise_timestamp(0, &service_key());
+        assert!(!is_cached(&mut responses, &registry, ""));
         let bytes = lower.render_response();
-        answers.store(&registry, *lower, &bytes);
-        assert!(is_cached(&mut answers, &registry, ""), "with the highest stamp");
+        responses.store(&registry, *lower, &bytes);
+        assert!(is_cached(&mut responses, &registry, ""), "with the highest stamp");
     }
 
     #[test]
     fn concurrently_rendered_response_is_reused() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(1));
-        let waits = render_job(&mut answers, &registry, "").expect("nothing is ready");
-        assert!(answers.find_concurrently_rendered(&waits).is_none());
-        assert!(!is_cached(&mut answers, &registry, ""));
-        let made = answers
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(1));
+        let waits = render_job(&mut responses, &registry, "").expect("nothing is ready");
+        assert!(responses.find_concurrently_rendered(&waits).is_none());
+        assert!(!is_cached(&mut responses, &registry, ""));
+        let created = responses
             .find_concurrently_rendered(&waits)
             .map(SharedJson::into_bytes);
-        assert_eq!(made, Some(waits.render_response().into_bytes()));
-        registry.raise_stamp(0, &service());
-        let newer = render_job(&mut answers, &registry, "").expect("another stamp");
-        assert!(answers.find_concurrently_rendered(&newer).is_none());
+        assert_eq!(created, Some(waits.render_response().into_bytes()));
+        registry.raise_timestamp(0, &service_key());
+        let newer = render_job(&mut responses, &registry, "").expect("another stamp");
+        assert!(responses.find_concurrently_rendered(&newer).is_none());
     }
 
     #[test]
     fn large_list_with_new_timestamp_shares_instance_bytes() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(200));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(200));
         let mut answer = |registry: &Registry| {
-            let ResponseLookup::Job(job) =
-                answers.find(registry, 0, &service(), &cluster_filter(""), ResponseFormat::Grpc)
-            else {
+            let ResponseLookup::Job(job) = responses.find(
+                registry,
+                0,
+                &service_key(),
+                &cluster_filter(""),
+                ResponseFormat::Grpc,
+            ) else {
                 panic!("nothing is ready with this stamp");
             };
             let json = job.render_response();
-            answers.store(registry, *job, &json);
+            responses.store(registry, *job, &json);
             let shared_at = json.shared_prefix().expect("a large list").as_ptr();
             let read: serde_json::Value = serde_json::from_slice(&json.into_bytes()).expect("JSON");
             assert_eq!(read["hosts"].as_array().map(Vec::len), Some(200));
             (shared_at, read["lastRefTime"].as_u64())
         };
         let first = answer(&registry);
-        registry.raise_stamp(0, &service());
+        registry.raise_timestamp(0, &service_key());
         let second = answer(&registry);
         assert!(first.0 == second.0 && first.1 < second.1);
     }
 
     #[test]
     fn rare_filters_do_not_evict_popular_response() {
-        let (mut answers, registry) = (ResponseCache::default(), registry(1));
-        assert!(!is_cached(&mut answers, &registry, ""));
+        let (mut responses, registry) = (ResponseCache::default(), test_registry(1));
+        assert!(!is_cached(&mut responses, &registry, ""));
         for odd in 0..10 * RESPONSES_PER_SERVICE_MAX {
-            assert!(!is_cached(&mut answers, &registry, &format!("odd-{odd}")));
-            assert!(is_cached(&mut answers, &registry, ""));
+            assert!(!is_cached(&mut responses, &registry, &format!("odd-{odd}")));
+            assert!(is_cached(&mut responses, &registry, ""));
         }
         assert!(
-            answers.by_service.bucket_for_service(&service())[&service()]
+            responses.by_service.bucket_for_service(&service_key())[&service_key()]
                 .ready
                 .len()
                 <= RESPONSES_PER_SERVICE_MAX
@@ -684,73 +707,76 @@ mod tests {
 
     #[test]
     fn least_recently_read_responses_are_evicted_first() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(0));
+        let (mut responses, mut registry) = (ResponseCache::default(), test_registry(0));
         let services = ["a", "b", "c", "d"].map(|name| ServiceKey::new(&NamespaceId::default(), "g", name));
         let place = Endpoint::new("10.0.0.1", 1, "");
         for service in &services {
-            let done = registry.register(0, &Owner::Beats, service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
         for service in services.iter().chain(&services[..1]) {
             if let ResponseLookup::Job(job) =
-                answers.find(&registry, 0, service, &cluster_filter(""), ResponseFormat::Http)
+                responses.find(&registry, 0, service, &cluster_filter(""), ResponseFormat::Http)
             {
                 let bytes = job.render_response();
-                answers.store(&registry, *job, &bytes);
+                responses.store(&registry, *job, &bytes);
             }
         }
-        let half = answers.bytes() / 2;
-        answers.evict_oldest();
-        answers.evict_oldest();
-        let kept = services.map(|service| answers.by_service.get_mut(&service).is_some());
-        assert_eq!((kept, answers.bytes()), ([true, false, false, true], half));
+        let half = responses.size_bytes() / 2;
+        responses.evict_oldest();
+        responses.evict_oldest();
+        let kept = services.map(|service| responses.by_service.get_mut(&service).is_some());
+        assert_eq!((kept, responses.size_bytes()), ([true, false, false, true], half));
     }
 
     #[test]
     fn eviction_scans_only_part_of_large_cache() {
-        let (mut answers, count) = (ResponseCache::default(), 4 * EVICTION_SCAN_SERVICES);
+        let (mut responses, count) = (ResponseCache::default(), 4 * EVICTION_SCAN_SERVICES);
         for given in 0..count {
             let service = ServiceKey::new(&NamespaceId::default(), "g", &format!("s{given}"));
-            let answer = CachedResponse {
+            let response = CachedResponse {
                 filter: Filter::default(),
-                form: ResponseFormat::Http,
-                stamp: Stamp::default(),
+                format: ResponseFormat::Http,
+                stamp: Timestamp::default(),
                 json: Bytes::from_static(b"{}").into(),
                 idle: 0,
-                given: given as u64,
+                last_read: given as u64,
             };
-            answers.update_entry(&service, Stamp::default(), |shown| shown.insert(answer));
+            responses.update_entry(&service, Timestamp::default(), |shown| shown.insert(response));
         }
-        let each = answers.bytes() / count;
-        answers.evict_oldest();
-        let dropped = count - answers.bytes() / each;
+        let each = responses.size_bytes() / count;
+        responses.evict_oldest();
+        let dropped = count - responses.size_bytes() / each;
         assert!(
             (EVICTION_SCAN_SERVICES / 4..EVICTION_SCAN_SERVICES / 3).contains(&dropped),
             "{dropped}"
         );
-        while answers.bytes() > 0 {
-            answers.evict_oldest();
+        while responses.size_bytes() > 0 {
+            responses.evict_oldest();
         }
-        assert!(answers.by_service.0.iter().all(HashMap::is_empty));
+        assert!(responses.by_service.0.iter().all(HashMap::is_empty));
     }
 
     #[test]
     fn filters_of_large_service_share_one_registry_read() {
-        let (mut answers, mut registry) = (ResponseCache::default(), registry(LARGE_SERVICE_HOSTS as u16));
+        let (mut responses, mut registry) = (
+            ResponseCache::default(),
+            test_registry(LARGE_SERVICE_HOSTS as u16),
+        );
         let looked = |job: Option<Box<RenderJob>>| match job.map(|job| job.from) {
-            Some(RenderSource::Whole(whole)) => whole,
+            Some(RenderSource::Snapshot(whole)) => whole,
             other => panic!("{other:?}"),
         };
-        let first = looked(render_job(&mut answers, &registry, "a"));
+        let first = looked(render_job(&mut responses, &registry, "a"));
         assert!(Arc::ptr_eq(
             &first,
-            &looked(render_job(&mut answers, &registry, "b"))
+            &looked(render_job(&mut responses, &registry, "b"))
         ));
-        assert!(answers.bytes() > 0);
+        assert!(responses.size_bytes() > 0);
         register(&mut registry, 9_999);
-        let changed = looked(render_job(&mut answers, &registry, "b"));
+        let changed = looked(render_job(&mut responses, &registry, "b"));
         assert_eq!(changed.len(), LARGE_SERVICE_HOSTS + 1);
-        answers.sweep(bucket_index(&service()));
-        assert_eq!(answers.bytes(), 0, "nobody asked for what was made of it");
+        responses.sweep(bucket_index(&service_key()));
+        assert_eq!(responses.size_bytes(), 0, "nobody asked for what was made of it");
     }
 }

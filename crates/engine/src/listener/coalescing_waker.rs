@@ -61,7 +61,8 @@ impl Wake for CoalescingWaker {
     }
 
     fn wake_by_ref(self: &Arc<Self>) {
-        // If the task is running, it sees this flag. If it was woken before, it has not run since then.
+        // Only a parked task needs a wake-up: a running task sees the flag, and an already woken task is
+        // still scheduled.
         if self.state.fetch_or(WOKEN, Ordering::AcqRel) == 0 {
             let task = self.task.lock().unwrap_or_else(PoisonError::into_inner);
             task.wake_by_ref();
@@ -109,7 +110,7 @@ mod tests {
     fn no_event_is_missed() {
         const EVENTS: usize = 200_000;
         let (own, events) = (CoalescingWaker::new(), Arc::new(AtomicUsize::new(0)));
-        let task = Waker::from(Arc::new(Unpark(std::thread::current())));
+        let task = Waker::from(Arc::new(UnparkWaker(std::thread::current())));
         let sender = std::thread::spawn({
             let (waker, events) = (Waker::from(own.clone()), events.clone());
             move || {
@@ -136,9 +137,9 @@ mod tests {
         sender.join().unwrap();
     }
 
-    struct Unpark(std::thread::Thread);
+    struct UnparkWaker(std::thread::Thread);
 
-    impl Wake for Unpark {
+    impl Wake for UnparkWaker {
         fn wake(self: Arc<Self>) {
             self.0.unpark();
         }

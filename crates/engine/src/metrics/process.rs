@@ -5,15 +5,15 @@ use std::sync::{Mutex, PoisonError};
 use storage::platform::{FileLimit, exhausted_file_limit};
 
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 use crate::platform::{self, read_kernel_file};
 
-/// Adds CPU time, memory, threads and file descriptors to the page.
-pub fn render(page: &mut Page) {
-    let (Some(stat), Some((page_bytes, ticks))) = (Stat::read(), platform::kernel_units()) else {
+/// Writes the process metrics: CPU time, memory, threads and file descriptors.
+pub fn render(page: &mut MetricsWriter) {
+    let (Some(stat), Some((page_bytes, ticks))) = (ProcessStat::read(), platform::kernel_units()) else {
         return;
     };
-    page.add_number(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
+    page.add_float(&names::PROCESS_CPU, &[], stat.cpu_ticks as f64 / ticks as f64);
     page.add_integer(&names::PROCESS_RSS, &[], stat.rss_pages * page_bytes);
     page.add_integer(&names::PROCESS_VSIZE, &[], stat.virtual_bytes);
     if let Some(open) = platform::open_files() {
@@ -25,9 +25,9 @@ pub fn render(page: &mut Page) {
     page.add_integer(&names::PROCESS_THREADS, &[], stat.threads);
     let times = read_kernel_file("/proc/stat").unwrap_or_default();
     if let Some(times) = CpuTimes::parse(&times) {
-        page.add_number(&names::SYSTEM_CPU, &[], times.utilization_since_last());
+        page.add_float(&names::SYSTEM_CPU, &[], times.utilization_since_last_call());
     }
-    page.add_number(&names::SYSTEM_LOAD, &[], machine_load().load);
+    page.add_float(&names::SYSTEM_LOAD, &[], machine_load().load);
 }
 
 /// CPU times of the machine since boot, in ticks.
@@ -51,7 +51,7 @@ impl CpuTimes {
     }
 
     /// CPU utilization since the previous call, or since boot on the first call.
-    fn utilization_since_last(self) -> f64 {
+    fn utilization_since_last_call(self) -> f64 {
         static LAST_CPU_READING: Mutex<(CpuTimes, f64)> = Mutex::new((CpuTimes { total: 0, idle: 0 }, 0.0));
         let mut last = LAST_CPU_READING.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(share) = self.utilization_since_reading(last.0) {
@@ -71,7 +71,7 @@ impl CpuTimes {
 
 /// Resource usage of this process.
 #[derive(Clone, Copy, Debug, PartialEq)]
-pub struct Usage {
+pub struct ResourceUsage {
     /// CPU time since the start, in seconds.
     pub cpu_s: f64,
     /// Resident memory.
@@ -79,9 +79,9 @@ pub struct Usage {
 }
 
 /// Resource usage of this process; `None` if the kernel does not report it.
-pub fn usage() -> Option<Usage> {
-    let (stat, (page_bytes, ticks)) = (Stat::read()?, platform::kernel_units()?);
-    Some(Usage {
+pub fn usage() -> Option<ResourceUsage> {
+    let (stat, (page_bytes, ticks)) = (ProcessStat::read()?, platform::kernel_units()?);
+    Some(ResourceUsage {
         cpu_s: stat.cpu_ticks as f64 / ticks as f64,
         memory_bytes: stat.rss_pages * page_bytes,
     })
@@ -93,7 +93,7 @@ pub fn accept_error_message(error: &std::io::Error) -> String {
         Some(FileLimit::Process) => {
             platform::open_files_max().map_or("none".to_owned(), |limit| limit.to_string())
         }
-        Some(FileLimit::Machine) => "system-wide, fs.file-max".to_owned(),
+        Some(FileLimit::System) => "system-wide, fs.file-max".to_owned(),
         None => return error.to_string(),
     };
     format!(
@@ -108,9 +108,9 @@ pub struct MachineLoad {
     /// Load average of the last minute.
     pub load: f64,
     /// Load average divided by the number of processors, at most 1.
-    pub load_share: f64,
+    pub load_ratio: f64,
     /// Fraction of the memory that is not available, from 0 to 1.
-    pub memory_share: f64,
+    pub memory_ratio: f64,
 }
 
 /// Load of the machine. Values that the kernel does not report are 0.
@@ -122,8 +122,8 @@ pub fn machine_load() -> MachineLoad {
     let memory = read_kernel_file("/proc/meminfo").unwrap_or_default();
     MachineLoad {
         load,
-        load_share: (load / processors as f64).min(1.0),
-        memory_share: memory_utilization(&memory).unwrap_or_default(),
+        load_ratio: (load / processors as f64).min(1.0),
+        memory_ratio: memory_utilization(&memory).unwrap_or_default(),
     }
 }
 
@@ -138,24 +138,25 @@ fn memory_utilization(meminfo: &str) -> Option<f64> {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-struct Stat {
+struct ProcessStat {
     cpu_ticks: u64,
     threads: u64,
     virtual_bytes: u64,
     rss_pages: u64,
 }
 
-impl Stat {
-    fn read() -> Option<Stat> {
-        Stat::parse(&read_kernel_file("/proc/self/stat")?)
+impl ProcessStat {
+    fn read() -> Option<ProcessStat> {
+        ProcessStat::parse(&read_kernel_file("/proc/self/stat")?)
     }
 
-    /// proc(5) counts fields from 1. The second one is the name in parentheses, which may contain spaces.
-    fn parse(text: &str) -> Option<Stat> {
+    /// Parses the stat line of a process. proc(5) numbers the fields from 1; field 2 is the name in
+    /// parentheses, which may contain spaces.
+    fn parse(text: &str) -> Option<ProcessStat> {
         let (_, rest) = text.rsplit_once(") ")?;
         let fields: Vec<&str> = rest.split(' ').collect();
         let field = |number: usize| fields.get(number - 3)?.trim().parse::<u64>().ok();
-        Some(Stat {
+        Some(ProcessStat {
             cpu_ticks: field(14)? + field(15)?,
             threads: field(20)?,
             virtual_bytes: field(23)?,
@@ -171,15 +172,15 @@ mod tests {
     #[test]
     fn stat_parses_unusual_process_name() {
         let line = "7 (a) b) S 1 7 7 0 -1 4194560 100 0 0 0 11 22 0 0 20 0 5 0 100 4096000 300 18446744073709551615 1";
-        let stat = Stat {
+        let stat = ProcessStat {
             cpu_ticks: 33,
             threads: 5,
             virtual_bytes: 4_096_000,
             rss_pages: 300,
         };
-        assert_eq!(Stat::parse(line), Some(stat));
-        assert_eq!(Stat::parse("7 (a"), None);
-        assert_eq!(Stat::parse("7 (a) S 1"), None);
+        assert_eq!(ProcessStat::parse(line), Some(stat));
+        assert_eq!(ProcessStat::parse("7 (a"), None);
+        assert_eq!(ProcessStat::parse("7 (a) S 1"), None);
     }
 
     #[test]
@@ -197,7 +198,7 @@ mod tests {
 
     #[test]
     fn current_process_reports_memory_and_threads() {
-        let mut page = Page::new();
+        let mut page = MetricsWriter::new();
         render(&mut page);
         let text = page.finish();
         assert!(text.contains("process_resident_memory_bytes "), "{text}");

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use super::histogram::Histogram;
 use super::names;
-use super::render::Page;
+use super::render::MetricsWriter;
 
 /// Counters of notifications about changed configs.
 #[derive(Debug, Default)]
-pub struct Push {
-    /// Changed configs reported in responses, including those found by the initial comparison.
+pub struct ConfigPushMetrics {
+    /// Number of config changes reported to listeners, including those found by the MD5 comparison of a listen request.
     pub notifications: AtomicU64,
     /// Listeners rejected because a limit was reached.
     pub refused: AtomicU64,
@@ -18,18 +18,18 @@ pub struct Push {
     pub delay: Histogram,
 }
 
-impl Push {
-    /// Adds the metrics to the page.
-    pub fn render(&self, page: &mut Page) {
+impl ConfigPushMetrics {
+    /// Writes the config push metrics in the Prometheus text format.
+    pub fn render(&self, page: &mut MetricsWriter) {
         page.add_integer(&names::PUSH_NOTIFICATIONS, &[], self.notifications.load(Relaxed));
         page.add_integer(&names::PUSH_REFUSED, &[], self.refused.load(Relaxed));
-        page.histogram(&names::PUSH_DELAY, &[], &self.delay.read());
+        page.add_histogram(&names::PUSH_DELAY, &[], &self.delay.read());
     }
 }
 
 /// Counters of pushes to subscribers of services.
 #[derive(Debug, Default)]
-pub struct NamingPush {
+pub struct NamingPushMetrics {
     /// Pushes that subscribers acknowledged.
     pub succeeded: AtomicU64,
     /// Pushes that could not be sent, or were not acknowledged in time. Each is retried.
@@ -49,7 +49,7 @@ pub struct NamingPush {
 
 /// Statistics of pushes for `/v1/ns/operator/push/state`.
 #[derive(Clone, Copy, Debug, Default, PartialEq)]
-pub struct PushState {
+pub struct PushStatistics {
     /// Pushes that were acknowledged or have failed.
     pub total: u64,
     /// Pushes that were acknowledged.
@@ -60,7 +60,7 @@ pub struct PushState {
     pub longest_ms: f64,
 }
 
-impl NamingPush {
+impl NamingPushMetrics {
     /// Records a push that was acknowledged with this latency.
     pub fn record_ack(&self, cost: Duration) {
         let us = u64::try_from(cost.as_micros()).unwrap_or(u64::MAX);
@@ -72,7 +72,7 @@ impl NamingPush {
     }
 
     /// Returns the statistics of pushes. `reset` clears the average and the longest time afterwards.
-    pub fn state(&self, reset: bool) -> PushState {
+    pub fn statistics(&self, reset: bool) -> PushStatistics {
         let read = |count: &AtomicU64| match reset {
             true => count.swap(0, Relaxed),
             false => count.load(Relaxed),
@@ -83,7 +83,7 @@ impl NamingPush {
             read(&self.cost_max_us),
         );
         let succeeded = self.succeeded.load(Relaxed);
-        PushState {
+        PushStatistics {
             total: succeeded + self.failed.load(Relaxed),
             succeeded,
             average_ms: sum_us as f64 / 1e3 / count.max(1) as f64,
@@ -91,8 +91,8 @@ impl NamingPush {
         }
     }
 
-    /// Adds the metrics to the page.
-    pub fn render(&self, page: &mut Page) {
+    /// Writes the service push metrics in the Prometheus text format.
+    pub fn render(&self, page: &mut MetricsWriter) {
         for (count, result) in [(&self.succeeded, "acked"), (&self.failed, "failed")] {
             page.add_integer(&names::NAMING_PUSHES, &[("result", result)], count.load(Relaxed));
         }
@@ -101,8 +101,8 @@ impl NamingPush {
             &[],
             self.refused.load(Relaxed),
         );
-        page.histogram(&names::NAMING_PUSH_DELAY, &[], &self.delay.read());
-        page.histogram(&names::NAMING_PUSH_COST, &[], &self.cost.read());
+        page.add_histogram(&names::NAMING_PUSH_DELAY, &[], &self.delay.read());
+        page.add_histogram(&names::NAMING_PUSH_COST, &[], &self.cost.read());
     }
 }
 
@@ -112,23 +112,23 @@ mod tests {
 
     #[test]
     fn reset_clears_average_and_maximum() {
-        let pushes = NamingPush::default();
-        assert_eq!(pushes.state(false), PushState::default());
+        let pushes = NamingPushMetrics::default();
+        assert_eq!(pushes.statistics(false), PushStatistics::default());
         pushes.record_ack(Duration::from_millis(1));
         pushes.record_ack(Duration::from_millis(3));
         pushes.failed.fetch_add(1, Relaxed);
-        let expected = PushState {
+        let expected = PushStatistics {
             total: 3,
             succeeded: 2,
             average_ms: 2.0,
             longest_ms: 3.0,
         };
-        assert_eq!(pushes.state(true), expected);
-        let after = PushState {
+        assert_eq!(pushes.statistics(true), expected);
+        let after = PushStatistics {
             average_ms: 0.0,
             longest_ms: 0.0,
             ..expected
         };
-        assert_eq!(pushes.state(false), after);
+        assert_eq!(pushes.statistics(false), after);
     }
 }

@@ -2,44 +2,44 @@
 
 use std::fmt::Write;
 
-use super::histogram::Buckets;
+use super::histogram::HistogramSnapshot;
 use super::names::{Family, Kind};
 
 /// Name and value of a label.
 pub type Label<'a> = (&'a str, &'a str);
 
-/// A page of metrics that is being written.
+/// Builder for a metrics response in the Prometheus text format.
 #[derive(Debug, Default)]
-pub struct Page {
+pub struct MetricsWriter {
     text: String,
     current: &'static str,
 }
 
-impl Page {
-    /// Creates an empty page.
-    pub fn new() -> Page {
-        Page {
+impl MetricsWriter {
+    /// Creates a writer without any metrics.
+    pub fn new() -> MetricsWriter {
+        MetricsWriter {
             text: String::with_capacity(16 << 10),
             current: "",
         }
     }
 
     /// Adds a value of a counter or gauge. All values of a metric must be added consecutively.
-    pub fn add_number(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
+    pub fn add_float(&mut self, family: &Family, labels: &[Label<'_>], value: impl Into<f64>) {
         debug_assert!(matches!(family.kind, Kind::Counter | Kind::Gauge));
-        self.header(family);
-        self.sample(family.name, "", labels, None, value.into());
+        self.add_header(family);
+        self.write_sample(family.name, "", labels, None, value.into());
     }
 
     /// Adds an integer, which may be larger than a float can represent exactly.
     pub fn add_integer(&mut self, family: &Family, labels: &[Label<'_>], value: u64) {
-        self.add_number(family, labels, value as f64);
+        self.add_float(family, labels, value as f64);
     }
 
     /// Adds a histogram.
-    pub fn histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_histogram(&mut self, family: &Family, labels: &[Label<'_>], buckets: &HistogramSnapshot) {
         debug_assert!(family.kind == Kind::Histogram);
-        self.header(family);
+        self.add_header(family);
         let mut sum = 0;
         let bounds = buckets
             .bounds
@@ -53,28 +53,28 @@ impl Page {
             } else {
                 bound.to_string()
             };
-            self.sample(family.name, "_bucket", labels, Some(("le", &bound)), sum as f64);
+            self.write_sample(family.name, "_bucket", labels, Some(("le", &bound)), sum as f64);
         }
-        self.sample(family.name, "_sum", labels, None, buckets.sum);
-        self.sample(family.name, "_count", labels, None, sum as f64);
+        self.write_sample(family.name, "_sum", labels, None, buckets.sum);
+        self.write_sample(family.name, "_count", labels, None, sum as f64);
     }
 
     /// Adds the sum and the count of a histogram.
-    pub fn summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &Buckets) {
+    pub fn add_summary(&mut self, family: &Family, labels: &[Label<'_>], buckets: &HistogramSnapshot) {
         debug_assert!(family.kind == Kind::Summary);
-        self.header(family);
+        self.add_header(family);
         let count: u64 = buckets.counts.iter().sum();
-        self.sample(family.name, "_sum", labels, None, buckets.sum);
-        self.sample(family.name, "_count", labels, None, count as f64);
+        self.write_sample(family.name, "_sum", labels, None, buckets.sum);
+        self.write_sample(family.name, "_count", labels, None, count as f64);
     }
 
-    /// Returns the text of the page.
+    /// Returns the metrics in the Prometheus text format.
     pub fn finish(self) -> String {
         self.text
     }
 
     /// Adds the header of a metric that may have no samples, to show that the metric is supported.
-    pub fn header(&mut self, family: &Family) {
+    pub fn add_header(&mut self, family: &Family) {
         if self.current != family.name {
             self.current = family.name;
             self.write_line(format_args!("# HELP {} {}", family.name, family.help));
@@ -82,7 +82,7 @@ impl Page {
         }
     }
 
-    fn sample(
+    fn write_sample(
         &mut self,
         name: &str,
         suffix: &str,
@@ -128,21 +128,21 @@ mod tests {
 
     #[test]
     fn renders_text_format() {
-        let mut page = Page::new();
+        let mut page = MetricsWriter::new();
         page.add_integer(&names::RAFT_TERM, &[], 3);
         page.add_integer(&names::RAFT_ROLE, &[("role", "leader")], 1);
         page.add_integer(&names::RAFT_ROLE, &[("role", "a\"b\\c\n")], 0);
-        let buckets = Buckets {
+        let buckets = HistogramSnapshot {
             bounds: vec![0.001, 1.0],
             counts: vec![1, 2, 3],
             sum: 7.5,
         };
-        page.histogram(&names::LOG_SYNC_DURATION, &[("x", "y")], &buckets);
+        page.add_histogram(&names::LOG_SYNC_DURATION, &[("x", "y")], &buckets);
         let expected = "\
 # HELP rnacos_raft_term Current term.
 # TYPE rnacos_raft_term gauge
 rnacos_raft_term 3
-# HELP rnacos_raft_role 1 for the current role of this node, 0 for the other roles.
+# HELP rnacos_raft_role 1 for the current raft role of this node, 0 for the other roles.
 # TYPE rnacos_raft_role gauge
 rnacos_raft_role{role=\"leader\"} 1
 rnacos_raft_role{role=\"a\\\"b\\\\c\\n\"} 0

@@ -85,7 +85,7 @@ pub fn raise_open_file_limit() {
     let _given = setrlimit(Resource::Nofile, Rlimit { current, maximum });
 }
 
-/// Lets a restarted server listen before the connections of its predecessor have timed out.
+/// Lets a restarted server listen before the connections of the previous process have timed out.
 ///
 /// # Errors
 /// The socket option could not be set.
@@ -96,7 +96,7 @@ pub fn allow_address_reuse(socket: &TcpSocket) -> io::Result<()> {
 /// File metadata used to detect changes. The modification time is not enough: tools that copy files preserve it, and
 /// two certificates often have the same size.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileStamp {
+pub struct FileTimestamp {
     device: u64,
     inode: u64,
     size: u64,
@@ -104,11 +104,11 @@ pub struct FileStamp {
     changed: (i64, i64),
 }
 
-impl FileStamp {
+impl FileTimestamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn from_path(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileTimestamp> {
         let about = fs::metadata(path).ok()?;
-        Some(FileStamp {
+        Some(FileTimestamp {
             device: about.dev(),
             inode: about.ino(),
             size: about.len(),
@@ -117,12 +117,12 @@ impl FileStamp {
     }
 }
 
-/// The path with these bytes, which come from [`OsStr::as_encoded_bytes`].
+/// Converts bytes from [`OsStr::as_encoded_bytes`] back to a path.
 pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     OsStr::from_bytes(bytes).into()
 }
 
-/// Opens the file that is locked in order to lock a directory.
+/// Opens the file handle used to lock a directory.
 ///
 /// # Errors
 /// The file cannot be opened.

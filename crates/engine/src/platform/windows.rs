@@ -36,17 +36,17 @@ impl StopSignals {
     }
 }
 
-/// Windows has no SIGHUP.
+/// Stub for the SIGHUP handler, since Windows has no SIGHUP.
 #[derive(Debug)]
 pub struct HangupSignal;
 
 impl HangupSignal {
-    /// Does nothing.
+    /// Does nothing: Windows has no SIGHUP.
     pub fn listen() -> io::Result<HangupSignal> {
         Ok(HangupSignal)
     }
 
-    /// Never completes.
+    /// Never completes: Windows has no SIGHUP.
     pub async fn next(&mut self) {
         std::future::pending().await
     }
@@ -68,17 +68,17 @@ pub fn allow_address_reuse(_: &TcpSocket) -> io::Result<()> {
 
 /// File metadata used to detect changes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileStamp {
+pub struct FileTimestamp {
     size: u64,
     created: u64,
     written: u64,
 }
 
-impl FileStamp {
+impl FileTimestamp {
     /// Reads the metadata that is used to detect changes of the file; `None` if it cannot be read.
-    pub fn from_path(path: &Path) -> Option<FileStamp> {
+    pub fn from_path(path: &Path) -> Option<FileTimestamp> {
         let about = fs::metadata(path).ok()?;
-        Some(FileStamp {
+        Some(FileTimestamp {
             size: about.len(),
             created: about.creation_time(),
             written: about.last_write_time(),
@@ -86,7 +86,7 @@ impl FileStamp {
     }
 }
 
-/// The path with these bytes, which are UTF-8 for every valid name.
+/// Converts bytes to a path. They are UTF-8 for every valid file name.
 pub fn path_from_bytes(bytes: &[u8]) -> PathBuf {
     String::from_utf8_lossy(bytes).into_owned().into()
 }
@@ -103,12 +103,12 @@ pub fn chown_to_directory_owner(_: &Path, _: &File) -> io::Result<()> {
     Ok(())
 }
 
-/// Windows files have no Unix mode.
+/// Always false: Windows files have no Unix mode.
 pub fn is_accessible_by_others(_: &Metadata) -> bool {
     false
 }
 
-/// Windows files have no Unix mode.
+/// Always false: Windows files have no Unix mode.
 pub fn is_executable(_: &Metadata) -> bool {
     false
 }
@@ -120,7 +120,7 @@ pub fn set_executable(_: &Path, _: bool) -> io::Result<()> {
 
 /// Runs a user-supplied command line through `cmd`, with a file as its last argument.
 pub fn run_with_file(command: &str, file: &Path) -> io::Result<ExitStatus> {
-    // With `/S`, `cmd` removes only the outer quotes. A path cannot contain any.
+    // With `/S`, `cmd` removes only the outer quotes. A path cannot contain quotes.
     let line = format!("/D /S /C \"{command} \"{}\"\"", file.display());
     Command::new("cmd").raw_arg(line).status()
 }

@@ -18,7 +18,7 @@ use crate::clock;
 use domain::model::{Endpoint, ServiceKey};
 use domain::naming::{Checker, ReplicatedNamingValue};
 
-/// Maximum number of concurrent checks on a node. Additional ones wait.
+/// Maximum number of concurrent health checks on a node. Additional ones wait.
 pub const CONCURRENT_CHECKS_MAX: usize = 64;
 /// Interval at which the schedule is polled if nothing is due.
 const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
@@ -26,7 +26,7 @@ const IDLE_POLL_INTERVAL: Duration = Duration::from_secs(60);
 /// detects them again.
 const PENDING_CHANGES_MAX: usize = 65_536;
 
-/// Which checks an operator allows.
+/// The kinds of health checks that the operator has enabled.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum AllowedChecks {
     /// No checks. Instances keep the health with which they were registered.
@@ -43,51 +43,51 @@ pub enum AllowedChecks {
 pub type ReportHealthChanges =
     Box<dyn Fn(Vec<(ServiceKey, Endpoint, bool)>) -> Pin<Box<dyn Future<Output = ()> + Send>> + Send + Sync>;
 
-/// Arguments of [`Probes::new`].
-pub struct ProbesParts {
-    /// Which checks are allowed.
+/// Arguments of [`ProbeRunner::new`].
+pub struct ProbeRunnerParams {
+    /// The kinds of health checks that are enabled.
     pub allowed: AllowedChecks,
-    /// Runs the checks.
-    pub asker: Arc<Prober>,
+    /// Performs the TCP and HTTP health checks.
+    pub prober: Arc<Prober>,
     /// True for services that this node is responsible for.
-    pub is_ours: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
-    /// Writes health changes to the log.
+    pub is_responsible: Box<dyn Fn(&ServiceKey) -> bool + Send + Sync>,
+    /// Writes changes of instance health to the raft log.
     pub report: ReportHealthChanges,
-    /// Maximum number of changes in one report.
+    /// Maximum number of health changes in one raft proposal.
     pub report_max: usize,
 }
 
 /// Health checks of this node. There is one per server.
-pub struct Probes {
-    plan: Mutex<ProbeSchedule>,
-    began: Instant,
+pub struct ProbeRunner {
+    schedule: Mutex<ProbeSchedule>,
+    started: Instant,
     changed: Notify,
-    parts: ProbesParts,
+    parts: ProbeRunnerParams,
     has_warned_of_mysql: AtomicBool,
     has_logged_off: AtomicBool,
     has_warned_of_forbidden: AtomicBool,
 }
 
-impl fmt::Debug for Probes {
+impl fmt::Debug for ProbeRunner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Probes").finish_non_exhaustive()
     }
 }
 
-/// Checks and reports in progress.
+/// Health checks, and raft proposals of health changes, that are in progress.
 struct ProbeTasks {
-    asking: JoinSet<(Probe, ProbeResult)>,
-    /// Changes that are not reported yet, the newest for each instance.
+    checks: JoinSet<(Probe, ProbeResult)>,
+    /// Health changes that were not proposed to the raft log yet: the newest for each instance.
     waiting: BTreeMap<InstanceKey, bool>,
     reporting: Option<Pin<Box<dyn Future<Output = ()> + Send>>>,
 }
 
-impl Probes {
+impl ProbeRunner {
     /// Creates the health checker without instances.
-    pub fn new(parts: ProbesParts) -> Arc<Probes> {
-        Arc::new(Probes {
-            plan: Mutex::default(),
-            began: clock::now(),
+    pub fn new(parts: ProbeRunnerParams) -> Arc<ProbeRunner> {
+        Arc::new(ProbeRunner {
+            schedule: Mutex::default(),
+            started: clock::now(),
             changed: Notify::new(),
             parts,
             has_warned_of_mysql: AtomicBool::new(false),
@@ -103,7 +103,7 @@ impl Probes {
 
     /// Applies a change of the replicated state. Takes a short lock and never waits.
     pub fn apply_change(&self, change: &ReplicatedNamingValue) {
-        let instance = matches!(change, ReplicatedNamingValue::Instance { set: Some(_), .. });
+        let instance = matches!(change, ReplicatedNamingValue::Instance { value: Some(_), .. });
         if self.is_disabled() {
             if instance && !self.has_logged_off.swap(true, Ordering::Relaxed) {
                 tracing::info!(
@@ -123,7 +123,8 @@ impl Probes {
         }
     }
 
-    /// Replaces all entries with the current replicated state, at startup or after a snapshot.
+    /// Replaces all instances and health check settings with those of the state machine, at startup or after a
+    /// snapshot.
     pub fn replace_all(&self, rows: impl IntoIterator<Item = ReplicatedNamingValue>) {
         if self.is_disabled() {
             return;
@@ -142,7 +143,7 @@ impl Probes {
         }
     }
 
-    /// The last checks that this node ran for these instances, each with its age.
+    /// The latest health checks that this node ran for these instances, each with its age.
     pub fn last_checks(&self, places: &[InstanceKey]) -> Vec<Option<(Duration, LastCheck)>> {
         let (now_ms, plan) = (self.now_ms(), self.lock());
         let last = places.iter().map(|place| {
@@ -161,51 +162,52 @@ impl Probes {
             return;
         }
         let mut work = ProbeTasks {
-            asking: JoinSet::new(),
+            checks: JoinSet::new(),
             waiting: BTreeMap::new(),
             reporting: None,
         };
         loop {
             let next = self.start_due_checks(&mut work);
-            self.start_report(&mut work);
+            self.start_health_report(&mut work);
             tokio::select! {
                 () = sleep_until(next) => {}
                 () = self.changed.notified() => {}
-                Some(done) = work.asking.join_next() => match done {
+                Some(done) = work.checks.join_next() => match done {
                     Ok((probe, found)) => self.handle_result(&mut work, probe, found),
-                    // A bug: the instance is not checked again until the settings of its cluster change.
+                    // The check panicked, which is a bug. The instance is not checked again until the
+                    // settings of its cluster change.
                     Err(error) => tracing::error!(
                         %error,
                         "health check panicked: the instance will not be checked until its cluster settings change"
                     ),
                 },
-                () = wait_for_report(&mut work.reporting) => work.reporting = None,
+                () = wait_for_health_report(&mut work.reporting) => work.reporting = None,
             }
         }
     }
 
-    /// Starts the checks that are due, up to the limit. Returns the time of the next call.
+    /// Starts the health checks that are due, up to the concurrency limit. Returns the time of the next call.
     fn start_due_checks(&self, work: &mut ProbeTasks) -> Instant {
         let mut plan = self.lock();
         let now_ms = self.now_ms();
-        while work.asking.len() < CONCURRENT_CHECKS_MAX {
-            let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_ours)(service)) else {
+        while work.checks.len() < CONCURRENT_CHECKS_MAX {
+            let Some(probe) = plan.take_due(now_ms, |service| (self.parts.is_responsible)(service)) else {
                 break;
             };
-            let asker = Arc::clone(&self.parts.asker);
+            let requester = Arc::clone(&self.parts.prober);
             let allowed = self.is_checker_allowed(&probe.checker);
-            work.asking.spawn(async move {
+            work.checks.spawn(async move {
                 let found = match allowed {
-                    true => asker.check(&probe).await,
+                    true => requester.check(&probe).await,
                     false => ProbeResult::Forbidden,
                 };
                 (probe, found)
             });
         }
-        let full = work.asking.len() >= CONCURRENT_CHECKS_MAX;
+        let full = work.checks.len() >= CONCURRENT_CHECKS_MAX;
         match plan.next_due_ms() {
-            // At the limit, the end of any check triggers the next call.
-            Some(due_ms) if !full => self.began + Duration::from_millis(due_ms),
+            // At the concurrency limit, this function runs again as soon as any check completes.
+            Some(due_ms) if !full => self.started + Duration::from_millis(due_ms),
             _ => clock::now() + IDLE_POLL_INTERVAL,
         }
     }
@@ -219,7 +221,7 @@ impl Probes {
 
     fn handle_result(&self, work: &mut ProbeTasks, probe: Probe, found: ProbeResult) {
         if found == ProbeResult::Forbidden && !self.has_warned_of_forbidden.swap(true, Ordering::Relaxed) {
-            let (service, endpoint) = &probe.place;
+            let (service, endpoint) = &probe.instance;
             tracing::warn!(
                 %service,
                 %endpoint,
@@ -236,8 +238,9 @@ impl Probes {
         }
     }
 
-    /// Reports all pending changes in one batch, unless a report is in progress. Batches therefore grow under load.
-    fn start_report(&self, work: &mut ProbeTasks) {
+    /// Proposes all pending health changes in one batch, unless a proposal is in progress. Batches therefore grow
+    /// under load.
+    fn start_health_report(&self, work: &mut ProbeTasks) {
         if work.reporting.is_some() || work.waiting.is_empty() {
             return;
         }
@@ -253,16 +256,16 @@ impl Probes {
     }
 
     fn now_ms(&self) -> u64 {
-        u64::try_from((clock::now() - self.began).as_millis()).unwrap_or(u64::MAX)
+        u64::try_from((clock::now() - self.started).as_millis()).unwrap_or(u64::MAX)
     }
 
     fn lock(&self) -> MutexGuard<'_, ProbeSchedule> {
-        self.plan.lock().unwrap_or_else(PoisonError::into_inner)
+        self.schedule.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-/// Completes when the report in progress does; never if there is none.
-async fn wait_for_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
+/// Waits for the health report in progress. Never completes if there is none.
+async fn wait_for_health_report(reporting: &mut Option<Pin<Box<dyn Future<Output = ()> + Send>>>) {
     match reporting {
         Some(reporting) => reporting.await,
         None => std::future::pending().await,

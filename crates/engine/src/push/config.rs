@@ -9,13 +9,13 @@ use tokio::time::Instant;
 
 use super::config_watcher::ConfigWatcher;
 use super::fuzzy::FuzzyPush;
-use super::listeners::Listeners;
-use super::new_clients::{NewClient, RecentChanges};
-use super::watch::Watch;
+use super::listeners::WatchIndex;
+use super::new_clients::{ClientWithoutListeners, RecentConfigChanges};
+use super::watch::ClientConfigWatches;
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::metrics::Push;
-use domain::config::{ClientConfigVersion, ClientLabels, GrayRule, Versions};
+use crate::metrics::ConfigPushMetrics;
+use domain::config::{ClientConfigVersion, ClientLabels, ConfigVersionMd5s, GrayRule};
 use domain::model::address;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::state::Event;
@@ -24,7 +24,7 @@ use domain::state::Event;
 /// the same lock.
 pub(super) const WATCHES_PER_LOCK: usize = 256;
 
-/// Number of watchers that are marked dirty before the task yields.
+/// Number of listening clients that are notified before the task yields.
 const WATCHERS_MARKED_PER_YIELD: usize = 1_024;
 
 /// Error: the memory budget for watches is exhausted.
@@ -36,43 +36,43 @@ pub struct TooManyWatches;
 #[derive(Debug, Default)]
 pub struct ConfigPush {
     shared: Mutex<ConfigListeners>,
-    /// Wakes the pusher.
+    /// Wakes the task that notifies listeners.
     changed: Notify,
-    /// Sequence number of the last change that a [`NewClient`] must be notified of.
-    newcomers: watch::Sender<u64>,
-    /// Counters.
-    pub metrics: Push,
+    /// Sequence number of the latest config change, for clients that have not registered their listeners yet.
+    last_change_sequence: watch::Sender<u64>,
+    /// Metrics of config notifications.
+    pub metrics: ConfigPushMetrics,
     /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ConfigKey>>,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct ConfigListeners {
-    pub(super) listeners: Listeners<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
+    pub(super) listeners: WatchIndex<ConfigKey, ClientConfigVersion, Arc<ConfigWatcher>>,
     /// Number of clients that are waiting in a long poll.
     pub(super) long_polls: usize,
-    /// Recent changes, for clients that connect after them.
-    pub(super) recent: RecentChanges,
-    /// Watched configs that have changed and whose clients have not been marked dirty yet. There is at most one entry
+    /// Recent config changes, for clients that connect shortly afterwards.
+    pub(super) recent: RecentConfigChanges,
+    /// Watched configs that have changed and whose clients have not been notified yet. There is at most one entry
     /// for each watched config.
-    due: HashMap<ConfigKey, DueChange>,
-    /// Set if the entire state was replaced, so that every client has to compare all its configs.
+    due: HashMap<ConfigKey, PendingConfigChange>,
+    /// Set if a snapshot has replaced the state machine, so that every client has to compare all its configs.
     reloaded: Option<Instant>,
 }
 
-/// The changes of a config since the pusher last processed it.
+/// The changes of a config since the push task last processed it.
 #[derive(Debug)]
-struct DueChange {
+struct PendingConfigChange {
     /// Time of the first change.
     since: Instant,
     /// The config before and after the change if there was exactly one; `None` after several.
     ///
     /// NOTE: several changes must not be merged into "before the first, after the last". If the content changes from 1
     /// to 2 and back to 1, nothing seems to have changed. A client that has read 2 in between would then keep it.
-    once: Option<Box<(Versions, Versions)>>,
+    single_change: Option<Box<(ConfigVersionMd5s, ConfigVersionMd5s)>>,
 }
 
-impl DueChange {
+impl PendingConfigChange {
     /// True if the content visible to this client has changed, or may have. An unnecessary notification costs two
     /// client requests: publishing a beta version for one of 10,000 listeners would cause 19,998. A missing
     /// notification means that the client keeps an outdated config.
@@ -81,31 +81,32 @@ impl DueChange {
     /// after the change. The MD5 that a client last sent is not considered, because the client may have read different
     /// content since.
     fn affects_watcher(&self, watcher: &ConfigWatcher) -> bool {
-        match self.once.as_deref() {
+        match self.single_change.as_deref() {
             None => true,
             Some((before, after)) if before.grays.is_empty() && after.grays.is_empty() => true,
-            Some((before, after)) => {
-                watcher.as_client(|client| before.md5_for_client(client) != after.md5_for_client(client))
-            }
+            Some((before, after)) => watcher.with_client_properties(|client| {
+                before.md5_for_client(client) != after.md5_for_client(client)
+            }),
         }
     }
 }
 
 impl ConfigPush {
-    /// Creates an instance without watches. Listeners that exceed the capacity are rejected ([`Listeners::has_capacity`]).
+    /// Creates the config notifier, without watches. Listeners that exceed the capacity are rejected
+    /// ([`WatchIndex::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<ConfigPush> {
         let push = ConfigPush::default();
-        push.lock().listeners = Listeners::new(capacity);
+        push.lock().listeners = WatchIndex::new(capacity);
         Arc::new(push)
     }
 
-    /// Records changes. Called on the applier's thread, in log order, after readers can see the changes. Takes a short
-    /// lock and never waits.
+    /// Records config changes. Called on the applier's thread, in log order, after readers can see the changes.
+    /// Takes a short lock and never waits.
     pub fn on_change(&self, events: Vec<Event>) {
         let now = clock::now();
         let mut shared = self.lock();
         for event in events {
-            self.record_existence(&event);
+            self.record_creation_or_deletion(&event);
             if let Event::ConfigChanged { key, .. } = &event {
                 shared.recent.record(key.clone(), now);
             }
@@ -114,12 +115,12 @@ impl ConfigPush {
                     key, before, after, ..
                 } if shared.listeners.is_watched(&key) => match shared.due.entry(key) {
                     MapEntry::Vacant(entry) => {
-                        entry.insert(DueChange {
+                        entry.insert(PendingConfigChange {
                             since: now,
-                            once: Some(Box::new((before, after))),
+                            single_change: Some(Box::new((before, after))),
                         });
                     }
-                    MapEntry::Occupied(mut entry) => entry.get_mut().once = None,
+                    MapEntry::Occupied(mut entry) => entry.get_mut().single_change = None,
                 },
                 Event::Reloaded { .. } => {
                     shared.reloaded.get_or_insert(now);
@@ -135,15 +136,16 @@ impl ConfigPush {
                 | Event::FeatureLevelRaised { .. } => {}
             }
         }
-        let anything =
-            !shared.due.is_empty() || shared.reloaded.is_some() || self.newcomers.receiver_count() > 0;
+        let anything = !shared.due.is_empty()
+            || shared.reloaded.is_some()
+            || self.last_change_sequence.receiver_count() > 0;
         drop(shared);
         if anything {
             self.changed.notify_one();
         }
     }
 
-    fn record_existence(&self, event: &Event) {
+    fn record_creation_or_deletion(&self, event: &Event) {
         match event {
             Event::ConfigChanged {
                 key, before, after, ..
@@ -161,17 +163,17 @@ impl ConfigPush {
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>) {
-        tokio::join!(self.run_configs(), self.fuzzy.run());
+        tokio::join!(self.run_config_push_loop(), self.fuzzy.run());
     }
 
-    async fn run_configs(&self) {
+    async fn run_config_push_loop(&self) {
         loop {
             self.changed.notified().await;
-            self.mark_changed().await;
+            self.dispatch_changes().await;
         }
     }
 
-    async fn mark_changed(&self) {
+    async fn dispatch_changes(&self) {
         let (due, reloaded, noted) = {
             let mut shared = self.lock();
             let due = std::mem::take(&mut shared.due);
@@ -181,30 +183,30 @@ impl ConfigPush {
         if let Some(since) = reloaded {
             let everybody: Vec<_> = {
                 let shared = self.lock();
-                let owners = shared.listeners.owners();
+                let owners = shared.listeners.all_watchers();
                 owners.map(|(_, watcher)| Arc::clone(watcher)).collect()
             };
             for watcher in everybody {
-                watcher.mark_all(since);
+                watcher.mark_all_changed(since);
                 yield_periodically(&mut marked).await;
             }
         }
         for (key, change) in due {
-            self.mark_watchers(&key, &change, &mut marked).await;
+            self.notify_watchers(&key, &change, &mut marked).await;
         }
-        self.newcomers.send_if_modified(|last| {
+        self.last_change_sequence.send_if_modified(|last| {
             let is_news = *last != noted;
             *last = noted;
             is_news
         });
     }
 
-    /// Sets a dirty mark for all clients that watch a config and are affected by the change.
+    /// Flags a config as changed for all clients that watch it and are affected by the change.
     ///
     /// The watches of a config are visited from last to first, a few per lock acquisition. The list may change in
     /// between, but no client is missed. A removed watch is replaced by the last one in the list, which was already
     /// visited. A new watch was added after the change, so its client sees the change when it compares.
-    async fn mark_watchers(&self, key: &ConfigKey, change: &DueChange, marked: &mut usize) {
+    async fn notify_watchers(&self, key: &ConfigKey, change: &PendingConfigChange, marked: &mut usize) {
         let mut below = usize::MAX;
         while below > 0 {
             // Under the lock only pointers are copied, because waking a task takes far longer.
@@ -220,7 +222,7 @@ impl ConfigPush {
             };
             for (watcher, slot) in step {
                 if change.affects_watcher(&watcher) {
-                    watcher.mark(slot, change.since);
+                    watcher.mark_changed(slot, change.since);
                 }
                 yield_periodically(marked).await;
             }
@@ -234,20 +236,20 @@ impl ConfigPush {
         ip: &str,
         tag: Option<&str>,
         labels: Option<Arc<ClientLabels>>,
-    ) -> Watch {
+    ) -> ClientConfigWatches {
         let watcher = Arc::new(ConfigWatcher::new(id, ip, tag, labels));
         let mut shared = self.lock();
         shared.long_polls += usize::from(id.is_empty());
-        let id = shared.listeners.add(Arc::clone(&watcher));
-        Watch::new(Arc::clone(self), id, watcher)
+        let id = shared.listeners.add_watcher(Arc::clone(&watcher));
+        ClientConfigWatches::new(Arc::clone(self), id, watcher)
     }
 
     /// Registers a client that is expected to listen to configs in a namespace but has not specified them yet.
     /// `namespace` may be any alias of the namespace.
-    pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> NewClient {
+    pub fn register_new_client(self: &Arc<Self>, namespace: &str) -> ClientWithoutListeners {
         // Subscribe first, so that no change in between is missed.
-        let last_change = self.newcomers.subscribe();
-        NewClient::new(
+        let last_change = self.last_change_sequence.subscribe();
+        ClientWithoutListeners::new(
             Arc::clone(self),
             NamespaceId::new(namespace),
             last_change,
@@ -266,7 +268,7 @@ impl ConfigPush {
         ip: &str,
         tag: Option<&str>,
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
-    ) -> Result<Watch, TooManyWatches> {
+    ) -> Result<ClientConfigWatches, TooManyWatches> {
         let mut watch = self.register_client("", ip, tag, None);
         let mut keys = keys.peekable();
         while keys.peek().is_some() {
@@ -290,7 +292,7 @@ impl ConfigPush {
         let shared = self.lock();
         let found = shared.listeners.watches_of_key(key);
         found
-            .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.version(slot, *seen)))
+            .map(|(watcher, slot, seen)| (Arc::clone(watcher), watcher.effective_version(slot, *seen)))
             .collect()
     }
 
@@ -300,7 +302,7 @@ impl ConfigPush {
         let (mut all, mut matching) = (0, Vec::new());
         for (watcher, ..) in shared.listeners.watches_of_key(key) {
             all += 1;
-            if watcher.as_client(|client| rule.matches(client)) {
+            if watcher.with_client_properties(|client| rule.matches(client)) {
                 matching.push(watcher.ip().to_owned());
             }
         }
@@ -312,7 +314,7 @@ impl ConfigPush {
         let shared = self.lock();
         let watchers = shared
             .listeners
-            .owners()
+            .all_watchers()
             .filter(|(_, watcher)| address::same_host(watcher.ip(), ip));
         watchers
             .flat_map(|(id, _)| shared.listeners.watches_of_watcher(id))
@@ -328,7 +330,7 @@ impl ConfigPush {
         let shared = self.lock();
         let watchers = shared
             .listeners
-            .owners()
+            .all_watchers()
             .filter(|(_, watcher)| is_wanted(watcher.ip()));
         watchers
             .map(|(id, watcher)| {
@@ -353,18 +355,18 @@ impl ConfigPush {
             let shared = self.lock();
             let watches = shared.listeners.watches_of_key(key);
             watches
-                .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.version(*slot, **seen)))
+                .filter(|(watcher, slot, seen)| is_wanted(watcher, watcher.effective_version(*slot, **seen)))
                 .map(|(watcher, slot, _)| (Arc::clone(watcher), slot))
                 .collect()
         };
         for (watcher, slot) in &late {
-            watcher.mark(*slot, now);
+            watcher.mark_changed(*slot, now);
         }
         late.len()
     }
 
     /// Number of clients that are waiting in a long poll.
-    pub fn long_polls(&self) -> usize {
+    pub fn long_poll_count(&self) -> usize {
         self.lock().long_polls
     }
 
@@ -372,7 +374,11 @@ impl ConfigPush {
     pub fn watch_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watchers(), listeners.keys(), listeners.watches())
+        (
+            listeners.watcher_count(),
+            listeners.key_count(),
+            listeners.watch_count(),
+        )
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.
@@ -395,54 +401,54 @@ mod tests {
 
     use raft::Index;
 
+    use super::super::dirty_set::ItemSelection;
     use super::super::listeners::Slot;
-    use super::super::marks::ItemSelection;
     use super::*;
     use crate::capacity::{WATCH_BYTES_MIN, connections_max_for_memory};
     use domain::model::{Md5, NamespaceId};
 
-    fn key(name: &str) -> ConfigKey {
+    fn config_key(name: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::default(), "g", name)
     }
 
     fn config_changed_event(name: &str) -> Event {
         Event::ConfigChanged {
-            key: key(name),
+            key: config_key(name),
             index: Index(1),
-            before: Versions::default(),
-            after: Versions::default(),
+            before: ConfigVersionMd5s::default(),
+            after: ConfigVersionMd5s::default(),
         }
     }
 
-    fn watch(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> Watch {
-        let mut keys: Vec<_> = names.iter().map(|name| key(name)).collect();
-        let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
+    fn watch_configs(push: &Arc<ConfigPush>, ip: &str, names: &[&str]) -> ClientConfigWatches {
+        let mut keys: Vec<_> = names.iter().map(|name| config_key(name)).collect();
+        let keys = keys.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         push.watch(ip, None, keys).expect("there is room")
     }
 
-    async fn wait_for_notification(watch: &Watch) -> Option<ItemSelection<Slot>> {
+    async fn wait_for_notification(watch: &ClientConfigWatches) -> Option<ItemSelection<Slot>> {
         let due = tokio::time::timeout(Duration::from_secs(1), watch.watcher().wait_for_changes()).await;
-        due.ok().map(|due| due.which)
+        due.ok().map(|due| due.selection)
     }
 
     #[tokio::test(start_paused = true)]
     async fn change_wakes_only_its_watchers() {
         let push = ConfigPush::new(Arc::default());
-        let (a, b) = (watch(&push, "1", &["x", "y"]), watch(&push, "2", &["y", "z"]));
+        let (a, b) = (watch_configs(&push, "1", &["x", "y"]), watch_configs(&push, "2", &["y", "z"]));
         push.on_change(vec![
             config_changed_event("x"),
             config_changed_event("none"),
             config_changed_event("x"),
         ]);
         assert_eq!(push.lock().due.len(), 1, "what nobody watches is not kept");
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             wait_for_notification(&a).await,
             Some(ItemSelection::Some([Slot(0)].into()))
         );
         assert_eq!(wait_for_notification(&b).await, None);
         push.on_change(vec![config_changed_event("y")]);
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             wait_for_notification(&a).await,
             Some(ItemSelection::Some([Slot(1)].into()))
@@ -452,7 +458,7 @@ mod tests {
             Some(ItemSelection::Some([Slot(0)].into()))
         );
         push.on_change(vec![Event::Reloaded { index: Index(9) }]);
-        push.mark_changed().await;
+        push.dispatch_changes().await;
         assert_eq!(
             (wait_for_notification(&a).await, wait_for_notification(&b).await),
             (Some(ItemSelection::All), Some(ItemSelection::All))
@@ -464,35 +470,35 @@ mod tests {
         let push = ConfigPush::new(Arc::default());
         let names: Vec<String> = (0..3 * WATCHES_PER_LOCK + 1).map(|n| n.to_string()).collect();
         let names: Vec<&str> = names.iter().map(String::as_str).collect();
-        let many = watch(&push, "1", &names);
-        let one = watch(&push, "2", &["5"]);
+        let many = watch_configs(&push, "1", &names);
+        let one = watch_configs(&push, "2", &["5"]);
         assert_eq!(push.watch_counts(), (2, names.len(), names.len() + 1));
         drop(many);
         assert_eq!(push.watch_counts(), (1, 1, 1));
         drop(one);
         assert_eq!(push.watch_counts(), (0, 0, 0));
-        assert_eq!(push.lock().listeners.cost_bytes(), 0);
+        assert_eq!(push.lock().listeners.charged_bytes(), 0);
     }
 
     #[test]
     fn listeners_over_limit_are_rejected_without_leak() {
         let push = ConfigPush::new(Arc::default());
-        let name = |number| key(&format!("{}{number}", "d".repeat(1 << 20)));
+        let name = |number| config_key(&format!("{}{number}", "d".repeat(1 << 20)));
         let mut long: Vec<_> = (0..128).map(name).collect();
-        let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Nothing));
+        let long = long.iter_mut().map(|key| (key, ClientConfigVersion::Absent));
         let held = push.watch("1", None, long).expect("there is room");
         let before = push.watch_counts();
-        let mut keys = [key("a"), key("b")];
-        let refused = push.watch(
+        let mut keys = [config_key("a"), config_key("b")];
+        let rejected = push.watch(
             "2",
             None,
-            keys.iter_mut().map(|key| (key, ClientConfigVersion::Nothing)),
+            keys.iter_mut().map(|key| (key, ClientConfigVersion::Absent)),
         );
-        assert!(matches!(refused, Err(TooManyWatches)));
-        drop(refused);
+        assert!(matches!(rejected, Err(TooManyWatches)));
+        drop(rejected);
         assert_eq!(push.watch_counts(), before);
         drop(held);
-        drop(watch(&push, "2", &["a", "b"]));
+        drop(watch_configs(&push, "2", &["a", "b"]));
     }
 
     #[test]
@@ -500,8 +506,8 @@ mod tests {
         let taken_with = |memory_bytes| {
             let capacity = Capacity::new(memory_bytes, connections_max_for_memory(memory_bytes), usize::MAX);
             let mut watch = ConfigPush::new(Arc::new(capacity)).register_client("", "1", None, None);
-            let mut long = key(&"d".repeat(1 << 20));
-            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Nothing).ok()).count()
+            let mut long = config_key(&"d".repeat(1 << 20));
+            std::iter::from_fn(|| watch.add(&mut long, ClientConfigVersion::Absent).ok()).count()
         };
         assert_eq!((taken_with(1 << 30), taken_with(4 << 30)), (32, 96));
     }
@@ -510,9 +516,11 @@ mod tests {
     #[test]
     fn greedy_clients_cannot_exhaust_budget() {
         let push = ConfigPush::new(Arc::default());
-        let add = |watch: &mut Watch, number: usize| {
+        let add = |watch: &mut ClientConfigWatches, number: usize| {
             let name = format!("{}{number}-{:p}", "d".repeat(64 << 10), *watch.watcher());
-            watch.add(&mut key(&name), ClientConfigVersion::Nothing).is_ok()
+            watch
+                .add(&mut config_key(&name), ClientConfigVersion::Absent)
+                .is_ok()
         };
         let mut greedy: Vec<_> = (0..6)
             .map(|_| push.register_client("", "1", None, None))
@@ -521,13 +529,13 @@ mod tests {
             .iter_mut()
             .map(|watch| (0..).take_while(|number| add(watch, *number)).count())
             .collect();
-        // The first gets a fifth of the total, the second a fifth of the rest, and so on.
+        // The first client gets a fifth of the budget, the second a fifth of the rest, and so on.
         assert!(
             taken[0] * 5 * (128 << 10) >= WATCH_BYTES_MIN * 9 / 10,
             "{taken:?}"
         );
         assert!(
-            push.lock().listeners.cost_bytes() < WATCH_BYTES_MIN * 3 / 4,
+            push.lock().listeners.charged_bytes() < WATCH_BYTES_MIN * 3 / 4,
             "{taken:?}"
         );
         let mut other = push.register_client("", "2", None, None);
@@ -542,20 +550,20 @@ mod tests {
     fn listeners_are_queryable_by_config_and_address() {
         let push = ConfigPush::new(Arc::default());
         let md5 = Md5::of(b"1");
-        let mut keys = [key("a"), key("b")];
-        let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Nothing];
+        let mut keys = [config_key("a"), config_key("b")];
+        let seen = [ClientConfigVersion::Md5(md5), ClientConfigVersion::Absent];
         let _first = push.watch("10.0.0.1", None, keys.iter_mut().zip(seen)).unwrap();
-        let _second = watch(&push, "10.0.0.2", &["b"]);
+        let _second = watch_configs(&push, "10.0.0.2", &["b"]);
         assert_eq!(
-            push.listener_addresses(&key("a")),
+            push.listener_addresses(&config_key("a")),
             BTreeMap::from([("10.0.0.1".to_owned(), ClientConfigVersion::Md5(md5))])
         );
-        assert_eq!(push.listener_addresses(&key("b")).len(), 2);
+        assert_eq!(push.listener_addresses(&config_key("b")).len(), 2);
         assert_eq!(
             push.configs_by_address("10.0.0.1"),
             BTreeMap::from([
-                (key("a"), ClientConfigVersion::Md5(md5)),
-                (key("b"), ClientConfigVersion::Nothing)
+                (config_key("a"), ClientConfigVersion::Md5(md5)),
+                (config_key("b"), ClientConfigVersion::Absent)
             ])
         );
         assert!(push.configs_by_address("10.0.0.3").is_empty());

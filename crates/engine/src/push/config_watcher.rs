@@ -1,30 +1,30 @@
-//! A waiting client and its changed configs.
+//! A client that listens to configs, and the configs that have changed for it.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use tokio::time::Instant;
 
+use super::dirty_set::{DirtySet, DirtyItems};
 use super::listeners::Slot;
-use super::marks::{DirtyMarks, MarkedItems};
 use domain::config::{Client, ClientConfigVersion, ClientLabels};
 use domain::model::Md5;
 use domain::seeded::{self, Bug};
 
-/// A waiting client, with dirty marks for the watches that have changed since it last checked.
+/// A client that listens to configs, with dirty flags for the configs that have changed since it last checked.
 #[derive(Debug, Default)]
 pub struct ConfigWatcher {
     /// ID of the gRPC connection; empty for a long poll.
     id: Box<str>,
     /// Address of the client.
     ip: Box<str>,
-    /// Tag of the client.
+    /// The client's tag, which selects tag gray versions of configs.
     tag: Mutex<Option<Box<str>>>,
     /// Labels that the client has sent for its connection.
     labels: Option<Arc<ClientLabels>>,
-    /// Versions that the client has received and not reported yet.
+    /// MD5s of the configs that the client has fetched but not yet sent in a listen request.
     received: Mutex<BTreeMap<Slot, Md5>>,
-    marks: DirtyMarks<Slot>,
+    marks: DirtySet<Slot>,
 }
 
 impl ConfigWatcher {
@@ -41,7 +41,7 @@ impl ConfigWatcher {
             tag: Mutex::new(tag.map(Box::from)),
             labels,
             received: Mutex::default(),
-            marks: DirtyMarks::default(),
+            marks: DirtySet::default(),
         }
     }
 
@@ -57,7 +57,7 @@ impl ConfigWatcher {
 
     /// Changes the tag of the client.
     pub fn set_tag(&self, tag: Option<&str>) {
-        let mut own = self.tag();
+        let mut own = self.lock_tag();
         if own.as_deref() != tag {
             *own = tag.map(Box::from);
         }
@@ -65,8 +65,8 @@ impl ConfigWatcher {
 
     /// Calls `read` with the properties of the client that decide which version of a config it sees. `read` must not
     /// block.
-    pub fn as_client<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
-        let tag = self.tag();
+    pub fn with_client_properties<R>(&self, read: impl FnOnce(&Client<'_>) -> R) -> R {
+        let tag = self.lock_tag();
         read(&Client {
             ip: &self.ip,
             tag: tag.as_deref(),
@@ -74,49 +74,49 @@ impl ConfigWatcher {
         })
     }
 
-    /// Records that the client has received a version that it will report later; `None` once it has reported it.
-    pub fn set_received_version(&self, slot: Slot, md5: Option<Md5>) {
-        let mut received = self.lock_received_versions();
+    /// Records the MD5 of a config that the client has fetched; `None` once it has sent that MD5 in a listen request.
+    pub fn set_fetched_md5(&self, slot: Slot, md5: Option<Md5>) {
+        let mut received = self.lock_fetched_md5s();
         match md5 {
             Some(md5) => received.insert(slot, md5),
             None => received.remove(&slot),
         };
     }
 
-    /// The version that the client has, given the one that it last reported.
-    pub(super) fn version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
-        self.lock_received_versions()
+    /// The MD5 of the config content that the client has, given the MD5 in its last listen request.
+    pub(super) fn effective_version(&self, slot: Slot, reported: ClientConfigVersion) -> ClientConfigVersion {
+        self.lock_fetched_md5s()
             .get(&slot)
             .map_or(reported, |md5| ClientConfigVersion::Md5(*md5))
     }
 
     /// Marks a watch as changed.
-    pub fn mark(&self, slot: Slot, since: Instant) {
+    pub fn mark_changed(&self, slot: Slot, since: Instant) {
         if !seeded::is_enabled(Bug::NeverNotified) {
-            self.marks.mark(slot, since);
+            self.marks.mark_dirty(slot, since);
         }
     }
 
     /// Marks all watches as changed.
-    pub fn mark_all(&self, since: Instant) {
-        self.marks.mark_all(since);
+    pub fn mark_all_changed(&self, since: Instant) {
+        self.marks.mark_all_dirty(since);
     }
 
-    /// Same as [`DirtyMarks::wait_for_changes`].
+    /// Waits until a watched config changes, and returns and clears the set of changed configs.
     ///
     /// # Cancel safety
-    /// Same as [`DirtyMarks::wait_for_changes`].
-    pub async fn wait_for_changes(&self) -> MarkedItems<Slot> {
+    /// Same as [`DirtySet::wait_for_changes`].
+    pub async fn wait_for_changes(&self) -> DirtyItems<Slot> {
         self.marks.wait_for_changes().await
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn lock_received_versions(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
+    fn lock_fetched_md5s(&self) -> MutexGuard<'_, BTreeMap<Slot, Md5>> {
         self.received.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn tag(&self) -> MutexGuard<'_, Option<Box<str>>> {
+    fn lock_tag(&self) -> MutexGuard<'_, Option<Box<str>>> {
         self.tag.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

@@ -10,7 +10,8 @@ use super::patterns::{FuzzyIndex, FuzzyPattern, SearchId, TooManyPatterns};
 use domain::model::GroupedKey;
 use domain::seeded::{self, Bug};
 
-/// Maximum number of created or deleted names waiting to be processed. Above it, every client compares all names.
+/// Maximum number of created or deleted configs or services waiting to be processed. Above it, every client
+/// recomputes all its pattern matches.
 const PENDING_NAMES_MAX: usize = 100_000;
 
 /// The patterns that clients of this node watch.
@@ -24,7 +25,7 @@ pub struct FuzzyPush<K> {
 
 #[derive(Debug)]
 struct PendingFuzzyChanges<K> {
-    /// For each name whether it exists, according to the latest event.
+    /// Whether each config or service exists, according to its latest event.
     keys: HashMap<K, bool>,
     everything: bool,
 }
@@ -39,12 +40,12 @@ pub struct FuzzyWatcher<K> {
 /// The changes that a client has to process; see [`FuzzyWatcher`].
 #[derive(Debug, PartialEq, Eq)]
 pub struct FuzzyWatcherChanges<K> {
-    /// Names that were created or deleted.
+    /// Configs or services that were created or deleted.
     pub keys: BTreeSet<K>,
-    /// True if all names have to be compared, because the state was replaced.
+    /// True if all pattern matches must be recomputed, because the entire state was replaced.
     pub everything: bool,
-    /// True if the client's own request has to be processed.
-    pub nudged: bool,
+    /// True if the client has sent a new request that has to be processed.
+    pub has_request: bool,
 }
 
 impl<K> Default for FuzzyPush<K> {
@@ -81,7 +82,7 @@ impl<K> Default for FuzzyWatcherChanges<K> {
         FuzzyWatcherChanges {
             keys: BTreeSet::new(),
             everything: false,
-            nudged: false,
+            has_request: false,
         }
     }
 }
@@ -89,7 +90,7 @@ impl<K> Default for FuzzyWatcherChanges<K> {
 impl<K: GroupedKey> FuzzyWatcher<K> {
     /// Wakes the client's task to process a new request of the client.
     pub fn wake(&self) {
-        self.mark(|marks| marks.nudged = true);
+        self.update_and_wake(|marks| marks.has_request = true);
     }
 
     /// Waits for pending changes and takes them. Only one task may call this at a time.
@@ -106,15 +107,15 @@ impl<K: GroupedKey> FuzzyWatcher<K> {
         }
     }
 
-    fn mark(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
+    fn update_and_wake(&self, change: impl FnOnce(&mut FuzzyWatcherChanges<K>)) {
         change(&mut lock(&self.marks));
         self.woken.notify_one();
     }
 }
 
 impl<K: GroupedKey> FuzzyPush<K> {
-    /// Records that a name was created or deleted. Called on the applier's thread, in log order, after readers can see
-    /// the change.
+    /// Records that a config or service was created or deleted. Called on the applier's thread, in log order, after
+    /// readers can see the change.
     pub(super) fn on_existence_change(&self, key: K, exists: bool) {
         if self.watchers.load(Relaxed) == 0 || seeded::is_enabled(Bug::FuzzyNeverNotified) {
             return;
@@ -129,33 +130,33 @@ impl<K: GroupedKey> FuzzyPush<K> {
         self.changed.notify_one();
     }
 
-    /// Records that the entire state was replaced.
+    /// Records that the entire state was replaced, so that all pattern matches must be recomputed.
     pub(super) fn on_reload(&self) {
         lock(&self.due).everything = true;
         self.changed.notify_one();
     }
 
-    /// Notifies clients of created and deleted names; never returns.
+    /// Notifies clients of created and deleted configs or services; never returns.
     pub(super) async fn run(&self) {
         loop {
             self.changed.notified().await;
-            self.mark_changed();
+            self.dispatch_changes();
         }
     }
 
-    fn mark_changed(&self) {
+    fn dispatch_changes(&self) {
         let PendingFuzzyChanges { keys, everything } = std::mem::take(&mut *lock(&self.due));
         if everything {
-            let mut index = self.index();
+            let mut index = self.lock_index();
             index.clear_matches();
             for watcher in index.watchers() {
-                watcher.mark(|marks| marks.everything = true);
+                watcher.update_and_wake(|marks| marks.everything = true);
             }
         }
         for (key, exists) in keys {
-            let watchers = self.index().record_change(&key, exists);
+            let watchers = self.lock_index().record_change(&key, exists);
             for watcher in watchers {
-                watcher.mark(|marks| {
+                watcher.update_and_wake(|marks| {
                     marks.keys.insert(key.clone());
                 });
             }
@@ -178,32 +179,32 @@ impl<K: GroupedKey> FuzzyPush<K> {
         id: u64,
         watcher: &Arc<FuzzyWatcher<K>>,
     ) -> Result<bool, TooManyPatterns> {
-        self.index().watch(text, pattern, id, Arc::clone(watcher))
+        self.lock_index().watch(text, pattern, id, Arc::clone(watcher))
     }
 
     /// Removes a pattern of a client.
     pub fn unwatch(&self, text: &str, id: u64) {
-        self.index().unwatch(text, id);
+        self.lock_index().unwatch(text, id);
     }
 
     /// Must be called before searching for matching names; `None` if no search is needed, see [`FuzzyIndex`].
     pub fn begin_search(&self, text: &str) -> Option<SearchId> {
-        self.index().begin_search(text)
+        self.lock_index().begin_search(text)
     }
 
-    /// Stores the result of a search.
+    /// Stores the configs or services that a search has found for a pattern.
     pub fn finish_search(&self, text: &str, started: SearchId, keys: Vec<K>) {
-        self.index().finish_search(text, started, keys);
+        self.lock_index().finish_search(text, started, keys);
     }
 
-    /// The matching names, and whether there are more; `None` if they must be searched for first.
+    /// The names that match a pattern, and whether the list is truncated; `None` if a search must run first.
     pub fn matching_names(&self, text: &str) -> Option<(BTreeSet<K>, bool)> {
-        let index = self.index();
+        let index = self.lock_index();
         let (keys, is_over) = index.matching_names(text)?;
         Some((keys.clone(), is_over))
     }
 
-    fn index(&self) -> MutexGuard<'_, FuzzyIndex<K, Arc<FuzzyWatcher<K>>>> {
+    fn lock_index(&self) -> MutexGuard<'_, FuzzyIndex<K, Arc<FuzzyWatcher<K>>>> {
         lock(&self.index)
     }
 }

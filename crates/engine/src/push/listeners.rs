@@ -6,7 +6,7 @@
 //! ```text
 //!  by_name ──▶ keys[k]     { name,  watches[position] = (w, slot) }
 //!                                     ▲
-//!                                     ▼ each stores the place of the other
+//!                                     ▼ each stores the position of the other
 //!              watchers[w] { owner, watches[slot]     = (k, position) }
 //! ```
 //!
@@ -25,15 +25,17 @@ use slab::Slab;
 use crate::capacity::{Capacity, WatchKind};
 use domain::model::{ConfigKey, GroupedKey, ServiceKey};
 
-/// Memory charged for a watch whose name already has another watch, in bytes: both sides of the index, and the
-/// connection's own data. Tables that have just doubled take nearly this much (`loadtest capacity`).
+/// Memory charged for each additional watch of an already watched config or service, in bytes: both sides of the
+/// index, and the connection's own data. Hash tables that have just doubled in capacity take nearly this much
+/// (`loadtest capacity`).
 pub const WATCH_BYTES: usize = 200;
 
-/// A name that can be watched.
+/// The key of a config or service that clients can watch.
 pub trait WatchedName: GroupedKey {
-    /// The budget that watches of this kind of name are charged to.
+    /// The memory budget for watches of this key type: config listeners or service subscriptions.
     const WATCH_KIND: WatchKind;
-    /// Memory charged for the first watch of a name, in addition to twice the name's length, in bytes.
+    /// Memory charged for the first watch of a config or service, in addition to twice the length of its name, in
+    /// bytes.
     const FIRST_WATCH_BYTES: usize;
 }
 
@@ -47,15 +49,15 @@ impl WatchedName for ServiceKey {
     const FIRST_WATCH_BYTES: usize = 256;
 }
 
-/// A watcher may use at most the remaining budget divided by this number.
+/// A single client may use at most the remaining memory budget for watches divided by this number.
 const WATCHER_QUOTA_DIVISOR: usize = 4;
 
 /// Identifies a registered watcher. The ID may be reused after the watcher was removed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct WatcherId(usize);
 
-/// Identifies a watch of a watcher. The first ones are numbered 0, 1, 2, … in creation order. Numbers of removed
-/// watches are reused.
+/// Identifies one of a client's watches (config listeners or subscriptions). They are numbered 0, 1, 2, … in
+/// creation order. Numbers of removed watches are reused.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub struct Slot(pub usize);
 
@@ -63,7 +65,7 @@ pub struct Slot(pub usize);
 /// version that the client has, or the clusters that it wants), and `T` the data of a watcher (such as its address and
 /// its wake-up handle).
 #[derive(Debug)]
-pub struct Listeners<K, S, T> {
+pub struct WatchIndex<K, S, T> {
     keys: Slab<WatchedKey<K>>,
     by_name: HashMap<K, usize>,
     watchers: Slab<Watcher<S, T>>,
@@ -106,7 +108,8 @@ fn index_to_u32(index: usize) -> u32 {
 struct Watcher<S, T> {
     owner: T,
     watches: Slab<Watch<S>>,
-    /// Memory of these watches if no other watcher shared their names, see [`Listeners::sole_watch_bytes`].
+    /// Memory of this watcher's watches if no other client watched the same configs or services, see
+    /// [`WatchIndex::unshared_watch_bytes`].
     cost_bytes: usize,
 }
 
@@ -119,16 +122,16 @@ struct Watch<S> {
     seen: S,
 }
 
-impl<K, S, T> Default for Listeners<K, S, T> {
-    fn default() -> Listeners<K, S, T> {
-        Listeners::new(Arc::default())
+impl<K, S, T> Default for WatchIndex<K, S, T> {
+    fn default() -> WatchIndex<K, S, T> {
+        WatchIndex::new(Arc::default())
     }
 }
 
-impl<K, S, T> Listeners<K, S, T> {
+impl<K, S, T> WatchIndex<K, S, T> {
     /// Creates an empty index.
-    pub fn new(capacity: Arc<Capacity>) -> Listeners<K, S, T> {
-        Listeners {
+    pub fn new(capacity: Arc<Capacity>) -> WatchIndex<K, S, T> {
+        WatchIndex {
             keys: Slab::new(),
             by_name: HashMap::new(),
             watchers: Slab::new(),
@@ -138,9 +141,9 @@ impl<K, S, T> Listeners<K, S, T> {
     }
 }
 
-impl<K: WatchedName, S, T> Listeners<K, S, T> {
+impl<K: WatchedName, S, T> WatchIndex<K, S, T> {
     /// Registers a watcher without watches.
-    pub fn add(&mut self, owner: T) -> WatcherId {
+    pub fn add_watcher(&mut self, owner: T) -> WatcherId {
         WatcherId(self.watchers.insert(Watcher {
             owner,
             watches: Slab::new(),
@@ -170,7 +173,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let of_watcher = &mut self.watchers[watcher.0];
         let count = of_watcher.watches.len();
         if count == of_watcher.watches.capacity() {
-            // Doubling would leave up to half of the memory unused.
+            // Doubling the capacity would leave up to half of the memory unused.
             of_watcher.watches.reserve_exact(count / 4 + 4);
         }
         let slot = Slot(of_watcher.watches.insert(Watch {
@@ -178,11 +181,11 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
             position: index_to_u32(position),
             seen,
         }));
-        of_watcher.cost_bytes += Self::sole_watch_bytes(name);
+        of_watcher.cost_bytes += Self::unshared_watch_bytes(name);
         at_key.watches.push(WatchBackRef::new(watcher, slot));
         self.watches += 1;
         self.capacity
-            .charge_watch_bytes(K::WATCH_KIND, Self::watch_charge_bytes(name, position));
+            .charge_watch_bytes(K::WATCH_KIND, Self::watch_memory_bytes(name, position));
         (slot, at_key.name.clone())
     }
 
@@ -208,9 +211,9 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         self.watches -= 1;
         self.capacity.release_watch_bytes(
             K::WATCH_KIND,
-            Self::watch_charge_bytes(&key.name, key.watches.len()),
+            Self::watch_memory_bytes(&key.name, key.watches.len()),
         );
-        self.watchers[watcher.0].cost_bytes -= Self::sole_watch_bytes(&key.name);
+        self.watchers[watcher.0].cost_bytes -= Self::unshared_watch_bytes(&key.name);
         if key.watches.is_empty() {
             let key = self.keys.remove(at);
             self.by_name.remove(&key.name);
@@ -218,7 +221,7 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Removes a watcher and all its watches; `None` if it is not registered.
-    pub fn remove(&mut self, watcher: WatcherId) -> Option<T> {
+    pub fn remove_watcher(&mut self, watcher: WatcherId) -> Option<T> {
         let slots: Vec<usize> = self
             .watchers
             .get(watcher.0)?
@@ -232,26 +235,26 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         self.watchers.try_remove(watcher.0).map(|watcher| watcher.owner)
     }
 
-    /// True if the name has a watcher.
+    /// True if any client watches this config or service.
     pub fn is_watched(&self, name: &K) -> bool {
         self.by_name.contains_key(name)
     }
 
-    /// All watches of a name, each with its watcher and data.
+    /// All watches of a config or service, each with its watcher and data.
     pub fn watches_of_key(&self, name: &K) -> impl Iterator<Item = (&T, Slot, &S)> {
         let key = self.by_name.get(name).map(|key| &self.keys[*key]);
         key.into_iter()
             .flat_map(|key| &key.watches)
-            .map(|back| self.resolve(*back))
+            .map(|back| self.resolve_back_ref(*back))
     }
 
-    fn resolve(&self, back: WatchBackRef) -> (&T, Slot, &S) {
+    fn resolve_back_ref(&self, back: WatchBackRef) -> (&T, Slot, &S) {
         let (watcher, slot) = (&self.watchers[back.watcher as usize], back.slot as usize);
         (&watcher.owner, Slot(slot), &watcher.watches[slot].seen)
     }
 
-    /// At most `max` watches of a name before position `below` of its list, and the position for the next call; 0 if
-    /// there are no more.
+    /// Returns a page of a name's watches: at most `max`, before position `below`. Also returns the position
+    /// for the next call, which is 0 after the last page.
     pub fn watches_before_position(
         &self,
         name: &K,
@@ -262,10 +265,13 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         let all = key.map_or(&[][..], |key| &key.watches);
         let end = below.min(all.len());
         let begin = end.saturating_sub(max);
-        (all[begin..end].iter().map(|back| self.resolve(*back)), begin)
+        (
+            all[begin..end].iter().map(|back| self.resolve_back_ref(*back)),
+            begin,
+        )
     }
 
-    /// The data of a watch.
+    /// The data stored with a watch, such as the client's config MD5 or cluster filter.
     pub fn watch_data(&self, watcher: WatcherId, slot: Slot) -> Option<&S> {
         let watches = &self.watchers.get(watcher.0)?.watches;
         watches.get(slot.0).map(|watch| &watch.seen)
@@ -279,8 +285,8 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         }
     }
 
-    /// All watchers.
-    pub fn owners(&self) -> impl Iterator<Item = (WatcherId, &T)> {
+    /// Iterates over the data of all watchers.
+    pub fn all_watchers(&self) -> impl Iterator<Item = (WatcherId, &T)> {
         self.watchers
             .iter()
             .map(|(id, watcher)| (WatcherId(id), &watcher.owner))
@@ -296,22 +302,22 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
     }
 
     /// Number of watchers.
-    pub fn watchers(&self) -> usize {
+    pub fn watcher_count(&self) -> usize {
         self.watchers.len()
     }
 
-    /// Number of watched names.
-    pub fn keys(&self) -> usize {
+    /// Number of distinct configs or services that are watched.
+    pub fn key_count(&self) -> usize {
         self.keys.len()
     }
 
     /// Number of watches of all watchers.
-    pub fn watches(&self) -> usize {
+    pub fn watch_count(&self) -> usize {
         self.watches
     }
 
     /// Memory charged to all watches, in bytes.
-    pub fn cost_bytes(&self) -> usize {
+    pub fn charged_bytes(&self) -> usize {
         self.capacity.watch_bytes(K::WATCH_KIND)
     }
 
@@ -327,15 +333,15 @@ impl<K: WatchedName, S, T> Listeners<K, S, T> {
         own < self.capacity.watch_bytes_left(K::WATCH_KIND) / WATCHER_QUOTA_DIVISOR
     }
 
-    /// Memory charged for the only watch of a name, in bytes.
-    pub fn sole_watch_bytes(name: &K) -> usize {
+    /// Memory charged for the only watch of a config or service, in bytes.
+    pub fn unshared_watch_bytes(name: &K) -> usize {
         K::FIRST_WATCH_BYTES + 2 * name.byte_len()
     }
 
-    /// Memory charged for a watch whose name has this many other watches, in bytes.
-    fn watch_charge_bytes(name: &K, others: usize) -> usize {
+    /// Memory charged for a watch whose config or service has this many other watches, in bytes.
+    fn watch_memory_bytes(name: &K, others: usize) -> usize {
         match others {
-            0 => Self::sole_watch_bytes(name),
+            0 => Self::unshared_watch_bytes(name),
             _ => WATCH_BYTES,
         }
     }
@@ -349,7 +355,7 @@ mod tests {
     use domain::config::ClientConfigVersion;
     use domain::model::{Md5, NamespaceId};
 
-    fn key(number: u64) -> ConfigKey {
+    fn config_key(number: u64) -> ConfigKey {
         ConfigKey::new(
             &NamespaceId::new(["", "dev"][number as usize % 2]),
             "g",
@@ -358,40 +364,48 @@ mod tests {
     }
 
     #[test]
-    fn slots_start_at_zero_and_names_are_shared() {
-        let mut listeners = Listeners::default();
-        let (a, b) = (listeners.add("a"), listeners.add("b"));
-        let (slot, name) = listeners.watch(a, &key(1), ClientConfigVersion::Nothing);
-        let (other, shared) = listeners.watch(b, &key(1), ClientConfigVersion::Other);
+    fn watch_ids_start_at_zero_and_keys_share_memory() {
+        let mut listeners = WatchIndex::default();
+        let (a, b) = (listeners.add_watcher("a"), listeners.add_watcher("b"));
+        let (slot, name) = listeners.watch(a, &config_key(1), ClientConfigVersion::Absent);
+        let (other, shared) = listeners.watch(b, &config_key(1), ClientConfigVersion::Other);
         assert_eq!((slot, other), (Slot(0), Slot(0)));
         assert!(std::ptr::eq(name.as_bytes(), shared.as_bytes()));
         assert_eq!(
-            listeners.watch(a, &key(2), ClientConfigVersion::Nothing).0,
+            listeners.watch(a, &config_key(2), ClientConfigVersion::Absent).0,
             Slot(1)
         );
         assert_eq!(
-            (listeners.keys(), listeners.watches(), listeners.watchers()),
+            (
+                listeners.key_count(),
+                listeners.watch_count(),
+                listeners.watcher_count()
+            ),
             (2, 3, 2)
         );
-        assert_eq!(listeners.remove(a), Some("a"));
-        assert_eq!(listeners.remove(a), None);
+        assert_eq!(listeners.remove_watcher(a), Some("a"));
+        assert_eq!(listeners.remove_watcher(a), None);
         listeners.unwatch(a, Slot(0));
         assert_eq!(
-            listeners.watches_of_key(&key(1)).collect::<Vec<_>>(),
+            listeners.watches_of_key(&config_key(1)).collect::<Vec<_>>(),
             [(&"b", Slot(0), &ClientConfigVersion::Other)]
         );
-        assert_eq!(listeners.remove(b), Some("b"));
+        assert_eq!(listeners.remove_watcher(b), Some("b"));
         assert_eq!(
-            (listeners.keys(), listeners.watches(), listeners.cost_bytes()),
+            (
+                listeners.key_count(),
+                listeners.watch_count(),
+                listeners.charged_bytes()
+            ),
             (0, 0, 0)
         );
     }
 
     /// A simple reference model: watches as a flat list.
     #[derive(Default)]
-    struct Model(BTreeMap<(u64, usize), (ConfigKey, ClientConfigVersion)>);
+    struct ReferenceModel(BTreeMap<(u64, usize), (ConfigKey, ClientConfigVersion)>);
 
-    impl Model {
+    impl ReferenceModel {
         fn watches_of_key(&self, name: &ConfigKey) -> Vec<(u64, usize)> {
             let found = self.0.iter().filter(|(_, (key, _))| key == name);
             found.map(|(place, _)| *place).collect()
@@ -409,15 +423,15 @@ mod tests {
                     .wrapping_add(1_442_695_040_888_963_407);
                 (random >> 33) % below
             };
-            let (mut listeners, mut model) = (Listeners::default(), Model::default());
+            let (mut listeners, mut model) = (WatchIndex::default(), ReferenceModel::default());
             let mut alive: Vec<(WatcherId, u64)> = Vec::new();
             for step in 0..300 {
                 let chosen = (!alive.is_empty()).then(|| next(alive.len() as u64) as usize);
                 match (next(10), chosen) {
-                    (0 | 1, _) | (_, None) => alive.push((listeners.add(step), step)),
+                    (0 | 1, _) | (_, None) => alive.push((listeners.add_watcher(step), step)),
                     (2, Some(at)) => {
                         let (id, owner) = alive.swap_remove(at);
-                        assert_eq!(listeners.remove(id), Some(owner), "seed {seed}");
+                        assert_eq!(listeners.remove_watcher(id), Some(owner), "seed {seed}");
                         model.0.retain(|(of, _), _| *of != owner);
                     }
                     (3 | 4, Some(at)) => {
@@ -439,18 +453,18 @@ mod tests {
                     (_, Some(at)) => {
                         let (id, owner) = alive[at];
                         let seen = [
-                            ClientConfigVersion::Nothing,
+                            ClientConfigVersion::Absent,
                             ClientConfigVersion::Other,
                             ClientConfigVersion::Md5(Md5::of(b"x")),
                         ][next(3) as usize];
-                        let name = key(next(8));
+                        let name = config_key(next(8));
                         let (slot, _) = listeners.watch(id, &name, seen);
                         let before = model.0.insert((owner, slot.0), (name, seen));
                         assert_eq!(before, None, "seed {seed}: slot given twice");
                     }
                 }
             }
-            for name in (0..8).map(key) {
+            for name in (0..8).map(config_key) {
                 let mut found: Vec<_> = listeners
                     .watches_of_key(&name)
                     .map(|(owner, slot, seen)| {
@@ -475,22 +489,22 @@ mod tests {
                 .map(|(id, _)| listeners.watches_of_watcher(*id).count())
                 .sum();
             assert_eq!(
-                (count, listeners.watches()),
+                (count, listeners.watch_count()),
                 (model.0.len(), model.0.len()),
                 "seed {seed}"
             );
             let cost = model
                 .0
                 .values()
-                .map(|(name, _)| Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes(name))
+                .map(|(name, _)| WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes(name))
                 .sum::<usize>();
             let names: BTreeSet<_> = model.0.values().map(|(name, _)| name).collect();
             let further = (model.0.len() - names.len()) * WATCH_BYTES;
             let first = names
                 .into_iter()
-                .map(Listeners::<ConfigKey, ClientConfigVersion, u64>::sole_watch_bytes);
+                .map(WatchIndex::<ConfigKey, ClientConfigVersion, u64>::unshared_watch_bytes);
             assert_eq!(
-                listeners.cost_bytes(),
+                listeners.charged_bytes(),
                 first.sum::<usize>() + further,
                 "seed {seed}"
             );

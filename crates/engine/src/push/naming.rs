@@ -3,7 +3,7 @@
 //! ```text
 //!  under the registry's lock      pusher task                          a client's task
 //!  on_events ──▶ Pacing ────────▶ marks, a few at a time ────────────▶ Marks ──▶ renders, sends, waits
-//!   (a note)    (when)            (once per subscriber)                           for its acknowledgement
+//!   (record)    (schedule)         (once per subscriber)                           for its acknowledgement
 //! ```
 
 use std::collections::HashMap;
@@ -13,13 +13,14 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, sleep_until};
 
 use super::config::{WATCHES_PER_LOCK, yield_periodically};
+use super::dirty_set::DirtySet;
 use super::fuzzy::FuzzyPush;
-use super::listeners::{Listeners, Slot, WatcherId};
-use super::marks::DirtyMarks;
-use super::pacing::{Pacing, coalescing_window};
+use super::listeners::{WatchIndex, Slot, WatcherId};
+use super::pacing::{PushPacer, coalescing_window};
+use super::subscription_storm::SubscriptionStormDetector;
 use crate::capacity::Capacity;
 use crate::clock;
-use crate::metrics::NamingPush as Counters;
+use crate::metrics::NamingPushMetrics as Counters;
 use domain::model::ServiceKey;
 use domain::naming::{Filter, RegistryEvent};
 use domain::seeded::{self, Bug};
@@ -35,7 +36,7 @@ pub enum WatcherTask {
     /// Push a service that has changed.
     Service(ServiceKey),
     /// Check whether the client is alive, because another node reports the deregistration of one of its instances.
-    Proof,
+    LivenessCheck,
 }
 
 /// A connected client, as shown to operators.
@@ -57,18 +58,18 @@ pub struct NamingClientInfo {
 #[derive(Debug)]
 pub struct NamingWatcher {
     /// Identity of the client.
-    pub who: NamingClientInfo,
-    /// Pending work.
-    pub marks: DirtyMarks<WatcherTask>,
+    pub client: NamingClientInfo,
+    /// Pending service pushes and liveness checks for the client.
+    pub marks: DirtySet<WatcherTask>,
 }
 
 /// Tracks the services that this node's clients subscribe to, and wakes these clients on changes.
 #[derive(Debug, Default)]
 pub struct NamingPush {
     shared: Mutex<ServiceSubscriptions>,
-    /// Wakes the pusher.
+    /// Wakes the task that notifies subscribers.
     changed: Notify,
-    /// Counters.
+    /// Metrics of service pushes.
     pub metrics: Counters,
     /// Fuzzy watches (by pattern).
     pub fuzzy: Arc<FuzzyPush<ServiceKey>>,
@@ -76,23 +77,25 @@ pub struct NamingPush {
 
 #[derive(Debug, Default)]
 struct ServiceSubscriptions {
-    listeners: Listeners<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
+    listeners: WatchIndex<ServiceKey, Arc<Filter>, Arc<NamingWatcher>>,
     /// Clients by connection ID.
     watchers: HashMap<Arc<str>, Arc<NamingWatcher>>,
     /// Changed services that have subscribers.
-    pacing: Pacing<ServiceKey>,
+    pacing: PushPacer<ServiceKey>,
+    storm: SubscriptionStormDetector,
 }
 
 impl NamingPush {
-    /// Creates an instance without subscriptions. Subscriptions that exceed the capacity are rejected
-    /// ([`Listeners::has_capacity`]).
+    /// Creates the service notifier, without subscriptions. Subscriptions that exceed the capacity are
+    /// rejected ([`WatchIndex::has_capacity`]).
     pub fn new(capacity: Arc<Capacity>) -> Arc<NamingPush> {
         let push = NamingPush::default();
-        push.lock().listeners = Listeners::new(capacity);
+        push.lock().listeners = WatchIndex::new(capacity);
         Arc::new(push)
     }
 
-    /// Records events. Called under the lock of the registry, in order. Takes a short lock and never waits.
+    /// Records service change events. Called under the lock of the registry, in order. Takes a short lock and never
+    /// waits.
     pub fn on_events(&self, events: Vec<RegistryEvent>) {
         let now = clock::now();
         let mut shared = self.lock();
@@ -103,9 +106,9 @@ impl NamingPush {
                 RegistryEvent::Changed { service, .. } if shared.listeners.is_watched(&service) => {
                     shared.pacing.record_change(service, now);
                 }
-                RegistryEvent::Covered(connection) => {
+                RegistryEvent::HiddenByTombstone(connection) => {
                     if let Some(watcher) = shared.watchers.get(&connection) {
-                        watcher.marks.mark(WatcherTask::Proof, now);
+                        watcher.marks.mark_dirty(WatcherTask::LivenessCheck, now);
                     }
                 }
                 RegistryEvent::Appeared(service) => self.fuzzy.on_existence_change(service, true),
@@ -132,34 +135,34 @@ impl NamingPush {
     /// # Cancel safety
     /// Changes that were dequeued but not delivered are lost. Drop the future only when no client is waiting any more.
     pub async fn run(self: Arc<Self>, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
-        tokio::join!(self.run_services(bytes_of), self.fuzzy.run());
+        tokio::join!(self.run_service_push_loop(bytes_of), self.fuzzy.run());
     }
 
-    async fn run_services(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
+    async fn run_service_push_loop(&self, bytes_of: impl Fn(&ServiceKey) -> usize + Send) {
         loop {
             let wakes_at = self.lock().pacing.next_deadline();
             tokio::select! {
                 () = self.changed.notified() => {}
                 () = sleep_until(wakes_at.unwrap_or_else(clock::now)), if wakes_at.is_some() => {}
             }
-            self.mark_changed(&bytes_of).await;
+            self.dispatch_changes(&bytes_of).await;
         }
     }
 
-    async fn mark_changed(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
-        let due = self.lock().pacing.take(clock::now());
+    async fn dispatch_changes(&self, bytes_of: &(impl Fn(&ServiceKey) -> usize + Send)) {
+        let due = self.lock().pacing.take_due(clock::now());
         let mut marked = 0;
         for (service, since) in due {
             let bytes = bytes_of(&service);
-            let subscribers = self.mark_subscribers(&service, since, &mut marked).await;
+            let subscribers = self.notify_subscribers(&service, since, &mut marked).await;
             let until = clock::now() + coalescing_window(subscribers, bytes);
             self.lock().pacing.record_sent(service, until);
         }
     }
 
-    /// Sets a dirty mark for all subscribers of a service and returns their number. They are visited as in
-    /// `ConfigPush::mark_watchers`.
-    async fn mark_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
+    /// Flags a service as changed for all its subscribers and returns their number. They are visited as in the
+    /// config push.
+    async fn notify_subscribers(&self, service: &ServiceKey, since: Instant, marked: &mut usize) -> usize {
         let (mut below, mut subscribers) = (usize::MAX, 0);
         while below > 0 {
             let step: Vec<_> = {
@@ -173,25 +176,31 @@ impl NamingPush {
             };
             subscribers += step.len();
             for watcher in step {
-                watcher.marks.mark(WatcherTask::Service(service.clone()), since);
+                watcher.marks.mark_dirty(WatcherTask::Service(service.clone()), since);
                 yield_periodically(marked).await;
             }
         }
         subscribers
     }
 
+    /// During a subscription storm, the time until which a client's pushes should be batched.
+    pub fn batch_deadline(&self) -> Option<Instant> {
+        let now = clock::now();
+        self.lock().storm.storm_end(now)
+    }
+
     /// Registers a client without subscriptions.
-    pub fn register_client(self: &Arc<Self>, who: NamingClientInfo) -> NamingWatch {
+    pub fn register_client(self: &Arc<Self>, client: NamingClientInfo) -> ClientSubscriptions {
         let watcher = Arc::new(NamingWatcher {
-            who,
-            marks: DirtyMarks::default(),
+            client,
+            marks: DirtySet::default(),
         });
         let mut shared = self.lock();
-        let id = shared.listeners.add(Arc::clone(&watcher));
-        let name = Arc::clone(&watcher.who.id);
+        let id = shared.listeners.add_watcher(Arc::clone(&watcher));
+        let name = Arc::clone(&watcher.client.id);
         shared.watchers.insert(name, Arc::clone(&watcher));
         drop(shared);
-        NamingWatch {
+        ClientSubscriptions {
             push: Arc::clone(self),
             id,
             watcher,
@@ -201,7 +210,7 @@ impl NamingPush {
     /// All connections that have registered an instance or subscribed to a service.
     pub fn watchers(&self) -> Vec<Arc<NamingWatcher>> {
         let shared = self.lock();
-        let watchers = shared.listeners.owners();
+        let watchers = shared.listeners.all_watchers();
         watchers.map(|(_, watcher)| Arc::clone(watcher)).collect()
     }
 
@@ -217,8 +226,8 @@ impl NamingPush {
     /// Services that a client subscribes to.
     pub fn subscribed_services(&self, connection: &str) -> Vec<ServiceKey> {
         let shared = self.lock();
-        let watchers = shared.listeners.owners();
-        let mut own = watchers.filter(|(_, watcher)| &*watcher.who.id == connection);
+        let watchers = shared.listeners.all_watchers();
+        let mut own = watchers.filter(|(_, watcher)| &*watcher.client.id == connection);
         let own = own.next().map(|(id, _)| shared.listeners.watches_of_watcher(id));
         own.into_iter()
             .flatten()
@@ -235,7 +244,11 @@ impl NamingPush {
     pub fn subscription_counts(&self) -> (usize, usize, usize) {
         let shared = self.lock();
         let listeners = &shared.listeners;
-        (listeners.watchers(), listeners.keys(), listeners.watches())
+        (
+            listeners.watcher_count(),
+            listeners.key_count(),
+            listeners.watch_count(),
+        )
     }
 
     /// A poisoned lock is ignored: only failed assertions can panic while it is held.
@@ -246,20 +259,20 @@ impl NamingPush {
 
 /// The subscriptions of a client. Dropping this removes them and the client.
 #[derive(Debug)]
-pub struct NamingWatch {
+pub struct ClientSubscriptions {
     push: Arc<NamingPush>,
     id: WatcherId,
     watcher: Arc<NamingWatcher>,
 }
 
-impl NamingWatch {
+impl ClientSubscriptions {
     /// The client and its pending work.
     pub fn watcher(&self) -> &Arc<NamingWatcher> {
         &self.watcher
     }
 
-    /// The pusher that owns these subscriptions.
-    pub fn push(&self) -> &Arc<NamingPush> {
+    /// The [`NamingPush`] that owns these subscriptions.
+    pub fn naming_push(&self) -> &Arc<NamingPush> {
         &self.push
     }
 
@@ -277,6 +290,7 @@ impl NamingWatch {
         if !shared.listeners.has_capacity(self.id) {
             return Err(TooManySubscriptions);
         }
+        shared.storm.record_subscription(clock::now());
         Ok(shared.listeners.watch(self.id, service, filter))
     }
 
@@ -296,12 +310,12 @@ impl NamingWatch {
     }
 }
 
-impl Drop for NamingWatch {
+impl Drop for ClientSubscriptions {
     /// Normally all subscriptions were removed earlier. Any that remain are removed here in a single lock acquisition.
     fn drop(&mut self) {
         let mut shared = self.push.lock();
-        shared.listeners.remove(self.id);
-        let name = &self.watcher.who.id;
+        shared.listeners.remove_watcher(self.id);
+        let name = &self.watcher.client.id;
         let is_own = |kept: &Arc<NamingWatcher>| Arc::ptr_eq(kept, &self.watcher);
         if shared.watchers.get(name).is_some_and(is_own) {
             shared.watchers.remove(name);

@@ -16,8 +16,8 @@ use super::config::ConfigPush;
 use domain::model::{ConfigKey, NamespaceId};
 use domain::seeded::{self, Bug};
 
-/// Maximum number of remembered changes. Above it the oldest are dropped; clients then detect them at their next
-/// comparison.
+/// Maximum number of remembered config changes. Above it the oldest are dropped; clients then detect them at their
+/// next MD5 comparison.
 const CHANGES_MAX: usize = 1_024;
 
 /// Clients are notified of changes up to this long before they connected. It is the longest time for which they are
@@ -26,25 +26,24 @@ const LOOKBACK_WINDOW: Duration = Duration::from_secs(60);
 
 /// The most recently changed configs, in order. Does not read the clock.
 #[derive(Debug, Default)]
-pub(super) struct RecentChanges {
+pub(super) struct RecentConfigChanges {
     changes: VecDeque<(Instant, ConfigKey)>,
     /// Total number of changes recorded so far, which is also the sequence number of the last one in `changes`.
-    noted: u64,
+    total_recorded: u64,
 }
 
-impl RecentChanges {
-    /// Records a change.
+impl RecentConfigChanges {
     pub(super) fn record(&mut self, key: ConfigKey, now: Instant) {
         if self.changes.len() >= CHANGES_MAX {
             self.changes.pop_front();
         }
         self.changes.push_back((now, key));
-        self.noted += 1;
+        self.total_recorded += 1;
     }
 
-    /// Sequence number of the last change.
+    /// Sequence number of the latest recorded config change.
     pub(super) fn last_sequence(&self) -> u64 {
-        self.noted
+        self.total_recorded
     }
 
     /// The remembered configs that changed after this sequence number and not before `since`. The newest come first; a
@@ -54,7 +53,7 @@ impl RecentChanges {
         number: u64,
         since: Option<Instant>,
     ) -> impl Iterator<Item = &ConfigKey> {
-        let count = usize::try_from(self.noted.saturating_sub(number)).unwrap_or(usize::MAX);
+        let count = usize::try_from(self.total_recorded.saturating_sub(number)).unwrap_or(usize::MAX);
         let newest = self.changes.iter().rev().take(count);
         newest
             .take_while(move |(at, _)| since.is_none_or(|since| *at >= since))
@@ -64,28 +63,28 @@ impl RecentChanges {
 
 /// A client that has not registered its listeners yet.
 #[derive(Debug)]
-pub struct NewClient {
+pub struct ClientWithoutListeners {
     push: Arc<ConfigPush>,
     namespace: NamespaceId,
-    /// Sequence number of the last change that was processed.
-    looked_at: u64,
-    /// The first call of [`NewClient::changes`] ignores changes before this time.
+    /// Sequence number of the last config change that was processed for this client.
+    processed_sequence: u64,
+    /// The first call of [`ClientWithoutListeners::wait_for_changes`] ignores changes before this time.
     since: Option<Instant>,
-    /// Sequence number of the last change that new clients must be notified of.
+    /// Receives the sequence number of the latest config change on this node.
     last_change: watch::Receiver<u64>,
 }
 
-impl NewClient {
+impl ClientWithoutListeners {
     pub(super) fn new(
         push: Arc<ConfigPush>,
         namespace: NamespaceId,
         last_change: watch::Receiver<u64>,
         now: Instant,
-    ) -> NewClient {
-        NewClient {
+    ) -> ClientWithoutListeners {
+        ClientWithoutListeners {
             push,
             namespace,
-            looked_at: 0,
+            processed_sequence: 0,
             since: now.checked_sub(LOOKBACK_WINDOW),
             last_change,
         }
@@ -96,29 +95,29 @@ impl NewClient {
     ///
     /// # Cancel safety
     /// Nothing is lost if the future is dropped: changes are taken in the poll that returns them.
-    pub async fn changes(&mut self) -> Vec<ConfigKey> {
+    pub async fn wait_for_changes(&mut self) -> Vec<ConfigKey> {
         loop {
-            let changes = self.take();
+            let changes = self.take_changes();
             if !changes.is_empty() && !seeded::is_enabled(Bug::NeverNotified) {
                 return changes;
             }
             if self.last_change.changed().await.is_err() {
-                // Cannot happen: `push` holds the sender.
+                // The channel cannot be closed, because `push` holds its sender.
                 std::future::pending::<()>().await;
             }
         }
     }
 
-    fn take(&mut self) -> Vec<ConfigKey> {
+    fn take_changes(&mut self) -> Vec<ConfigKey> {
         let shared = self.push.lock();
         let changes = shared
             .recent
-            .changes_after_sequence(self.looked_at, self.since.take());
+            .changes_after_sequence(self.processed_sequence, self.since.take());
         let mut changes: Vec<_> = changes
             .filter(|key| key.namespace() == self.namespace.as_str())
             .cloned()
             .collect();
-        self.looked_at = shared.recent.last_sequence();
+        self.processed_sequence = shared.recent.last_sequence();
         drop(shared);
         changes.sort_unstable();
         changes.dedup();
@@ -132,65 +131,65 @@ mod tests {
 
     use super::*;
     use crate::clock;
-    use domain::config::Versions;
+    use domain::config::ConfigVersionMd5s;
     use domain::state::Event;
 
-    fn key(namespace: &str, name: &str) -> ConfigKey {
+    fn config_key(namespace: &str, name: &str) -> ConfigKey {
         ConfigKey::new(&NamespaceId::new(namespace), "g", name)
     }
 
-    fn change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
+    fn emit_config_change(push: &Arc<ConfigPush>, namespace: &str, name: &str) {
         push.on_change(vec![Event::ConfigChanged {
-            key: key(namespace, name),
+            key: config_key(namespace, name),
             index: Index(1),
-            before: Versions::default(),
-            after: Versions::default(),
+            before: ConfigVersionMd5s::default(),
+            after: ConfigVersionMd5s::default(),
         }]);
     }
 
-    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut NewClient) -> Option<Vec<String>> {
+    async fn wait_for_notification(push: &Arc<ConfigPush>, newcomer: &mut ClientWithoutListeners) -> Option<Vec<String>> {
         let changes = tokio::select! {
-            changes = tokio::time::timeout(Duration::from_secs(1), newcomer.changes()) => changes.ok()?,
+            changes = tokio::time::timeout(Duration::from_secs(1), newcomer.wait_for_changes()) => changes.ok()?,
             () = Arc::clone(push).run() => unreachable!("the pusher does not end"),
         };
         Some(changes.iter().map(|key| key.data_id().to_owned()).collect())
     }
 
-    fn names(names: &[&str]) -> Option<Vec<String>> {
+    fn expected_data_ids(names: &[&str]) -> Option<Vec<String>> {
         Some(names.iter().map(|name| (*name).to_owned()).collect())
     }
 
     #[tokio::test(start_paused = true)]
     async fn new_client_is_notified_of_recent_changes_in_its_namespace() {
         let push = ConfigPush::new(Arc::default());
-        change(&push, "dev", "old");
+        emit_config_change(&push, "dev", "old");
         tokio::time::advance(LOOKBACK_WINDOW / 2).await;
-        change(&push, "dev", "lately");
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "dev", "lately");
+        emit_config_change(&push, "other", "foreign");
         tokio::time::advance(LOOKBACK_WINDOW / 2 + Duration::from_secs(1)).await;
         let mut newcomer = push.register_new_client("dev");
         assert_eq!(
             wait_for_notification(&push, &mut newcomer).await,
-            names(&["lately"])
+            expected_data_ids(&["lately"])
         );
         assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
         for name in ["b", "a", "b"] {
-            change(&push, "dev", name);
+            emit_config_change(&push, "dev", name);
         }
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "other", "foreign");
         assert_eq!(
             wait_for_notification(&push, &mut newcomer).await,
-            names(&["a", "b"])
+            expected_data_ids(&["a", "b"])
         );
-        change(&push, "other", "foreign");
+        emit_config_change(&push, "other", "foreign");
         assert_eq!(wait_for_notification(&push, &mut newcomer).await, None);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn unwatched_changes_wake_no_client_and_are_bounded() {
+    async fn changes_without_listeners_wake_no_client_and_use_bounded_memory() {
         let push = ConfigPush::new(Arc::default());
         for number in 0..2 * CHANGES_MAX {
-            change(&push, "dev", &format!("{number:05}"));
+            emit_config_change(&push, "dev", &format!("{number:05}"));
         }
         let mut newcomer = push.register_new_client("dev");
         let notified = wait_for_notification(&push, &mut newcomer)
@@ -200,7 +199,7 @@ mod tests {
         assert_eq!(notified.first(), Some(&format!("{CHANGES_MAX:05}")), "the newest");
         assert_eq!(push.lock().recent.changes.len(), CHANGES_MAX);
         let now = clock::now();
-        push.lock().recent.record(key("dev", "x"), now);
+        push.lock().recent.record(config_key("dev", "x"), now);
         assert_eq!(
             push.lock().recent.changes_after_sequence(0, Some(now)).count(),
             CHANGES_MAX,

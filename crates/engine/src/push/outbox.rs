@@ -4,8 +4,8 @@
 //!            mark                 take                  acked
 //!  (nothing) ─────▶ ready ───────────────────▶ sent ───────────▶ (nothing)
 //!                     ▲                        │  ▲ │   acked, marked meanwhile
-//!                     │      rest is over      │  └─┼──────────▶ ready
-//!                     └──── resting ◀──────────┘    │
+//!                     │    retry delay over    │  └─┼──────────▶ ready
+//!                     └──── backoff ◀──────────┘    │
 //!                                    failed         └ a mark while sent is remembered
 //! ```
 //!
@@ -25,7 +25,7 @@ use tokio::time::Instant;
 /// Maximum number of unacknowledged pushes per client. Additional ones wait until one is acknowledged or has timed out.
 pub(super) const OUTSTANDING_MAX: usize = 256;
 
-/// An empty outbox retains capacity for this many subjects.
+/// An empty outbox retains capacity for this many pending pushes.
 const RETAINED_CAPACITY: usize = 4;
 
 /// Retry policy for failed pushes (nacos-protocol.md, "Pushes").
@@ -59,24 +59,24 @@ impl PushRetryPolicy {
     }
 }
 
-/// The pending pushes of a client. `K` is the subject of a push, such as a config.
+/// The pending pushes of a client. `K` is the key of the pushed config or service.
 #[derive(Debug)]
 pub struct Outbox<K> {
     subjects: HashMap<K, PendingPush>,
-    /// Subjects (such as configs) in state `Ready`, oldest first. Contains each exactly once.
+    /// Configs or services whose push is ready to send, oldest first. Contains each exactly once.
     ready: VecDeque<K>,
-    /// Subjects that are waiting for a retry (state `Resting`), ordered by retry time. Contains each exactly once.
-    resting: BTreeSet<(Instant, K)>,
-    /// Number of subjects in state `Sent`.
+    /// Keys whose push is waiting for a retry, ordered by retry time. Contains each exactly once.
+    awaiting_retry: BTreeSet<(Instant, K)>,
+    /// Number of pushes that were sent and not yet acknowledged.
     outstanding: usize,
-    /// Number of retries since the last [`Outbox::take_retries`].
+    /// Number of retries since the last [`Outbox::take_retry_count`].
     retried: u64,
     retries: PushRetryPolicy,
 }
 
 #[derive(Debug)]
 struct PendingPush {
-    state: State,
+    state: DeliveryState,
     /// Number of failed pushes since the last acknowledged one.
     failures: u32,
     /// Time of the oldest change that the client has not received.
@@ -84,13 +84,13 @@ struct PendingPush {
 }
 
 #[derive(Debug, PartialEq, Eq)]
-enum State {
+enum DeliveryState {
     Ready,
     Sent {
         /// Time of the first change since the push was sent.
         marked: Option<Instant>,
     },
-    Resting {
+    Backoff {
         until: Instant,
     },
 }
@@ -99,7 +99,7 @@ enum State {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum PushFailureAction {
     /// The push is retried later.
-    Rests,
+    RetryLater,
     /// The push has failed too often; the client is considered dead.
     GiveUp,
 }
@@ -116,7 +116,7 @@ impl<K> Outbox<K> {
         Outbox {
             subjects: HashMap::new(),
             ready: VecDeque::new(),
-            resting: BTreeSet::new(),
+            awaiting_retry: BTreeSet::new(),
             outstanding: 0,
             retried: 0,
             retries,
@@ -125,19 +125,19 @@ impl<K> Outbox<K> {
 }
 
 impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
-    /// Records that the client must be notified of a subject.
-    pub fn mark_pending(&mut self, subject: K, since: Instant) {
+    /// Queues a push for a config or service.
+    pub fn enqueue(&mut self, subject: K, since: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
                 self.ready.push_back(entry.key().clone());
                 entry.insert(PendingPush {
-                    state: State::Ready,
+                    state: DeliveryState::Ready,
                     failures: 0,
                     since,
                 });
             }
             MapEntry::Occupied(mut entry) => {
-                if let State::Sent { marked } = &mut entry.get_mut().state {
+                if let DeliveryState::Sent { marked } = &mut entry.get_mut().state {
                     marked.get_or_insert(since);
                 }
             }
@@ -146,15 +146,15 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// Takes the next push to send, with the time of the oldest change that it covers. It counts as unacknowledged from
     /// now on.
-    pub fn take(&mut self) -> Option<(K, Instant)> {
+    pub fn take_next_push(&mut self) -> Option<(K, Instant)> {
         if self.outstanding >= OUTSTANDING_MAX {
             return None;
         }
         while let Some(subject) = self.ready.pop_front() {
             if let Some(found) = self.subjects.get_mut(&subject)
-                && found.state == State::Ready
+                && found.state == DeliveryState::Ready
             {
-                found.state = State::Sent { marked: None };
+                found.state = DeliveryState::Sent { marked: None };
                 self.outstanding += 1;
                 self.retried += u64::from(found.failures > 0);
                 return Some((subject, found.since));
@@ -164,43 +164,43 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     }
 
     /// Number of retries since the last call, for metrics.
-    pub fn take_retries(&mut self) -> u64 {
+    pub fn take_retry_count(&mut self) -> u64 {
         std::mem::take(&mut self.retried)
     }
 
-    /// Records that the client must be notified of a subject, but not before `until`. A subject that is already pending
-    /// is left unchanged.
-    pub fn mark_pending_after_delay(&mut self, subject: K, since: Instant, until: Instant) {
+    /// Queues a push that must not be sent before `until`. Does nothing if a push for the key is already
+    /// pending.
+    pub fn enqueue_delayed(&mut self, subject: K, since: Instant, until: Instant) {
         match self.subjects.entry(subject) {
             MapEntry::Vacant(entry) => {
-                self.resting.insert((until, entry.key().clone()));
+                self.awaiting_retry.insert((until, entry.key().clone()));
                 entry.insert(PendingPush {
-                    state: State::Resting { until },
+                    state: DeliveryState::Backoff { until },
                     failures: 0,
                     since,
                 });
             }
             MapEntry::Occupied(entry) => {
                 let subject = entry.key().clone();
-                self.mark_pending(subject, since);
+                self.enqueue(subject, since);
             }
         }
     }
 
-    /// Records that the client has acknowledged a push. Returns false if the subject has changed in the meantime and
-    /// must be sent again.
+    /// Records that the client has acknowledged a push. Returns false if the config or service has changed in
+    /// the meantime and must be sent again.
     pub fn on_ack(&mut self, subject: &K) -> bool {
         let Some(found) = self.subjects.get_mut(subject) else {
             return true;
         };
-        let State::Sent { marked } = found.state else {
+        let DeliveryState::Sent { marked } = found.state else {
             return false;
         };
         self.outstanding -= 1;
         match marked {
             Some(since) => {
                 *found = PendingPush {
-                    state: State::Ready,
+                    state: DeliveryState::Ready,
                     failures: 0,
                     since,
                 };
@@ -214,35 +214,35 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
     /// Records that the push has failed, or that its outcome is unknown.
     pub fn on_failure(&mut self, subject: &K, now: Instant) -> PushFailureAction {
         let Some(found) = self.subjects.get_mut(subject) else {
-            return PushFailureAction::Rests;
+            return PushFailureAction::RetryLater;
         };
-        let State::Sent { .. } = found.state else {
-            return PushFailureAction::Rests;
+        let DeliveryState::Sent { .. } = found.state else {
+            return PushFailureAction::RetryLater;
         };
         self.outstanding -= 1;
         found.failures = found.failures.saturating_add(1);
         let until = now + self.retries.delay(found.failures);
-        found.state = State::Resting { until };
-        self.resting.insert((until, subject.clone()));
+        found.state = DeliveryState::Backoff { until };
+        self.awaiting_retry.insert((until, subject.clone()));
         if found.failures > self.retries.max {
             PushFailureAction::GiveUp
         } else {
-            PushFailureAction::Rests
+            PushFailureAction::RetryLater
         }
     }
 
-    /// Removes a subject whose push is unacknowledged. The push no longer counts towards the limit.
+    /// Cancels an unacknowledged push, so that it no longer counts towards the limit on unacknowledged pushes.
     pub fn cancel_sent_push(&mut self, subject: &K) {
         if let Some(found) = self.subjects.get(subject)
-            && let State::Sent { .. } = found.state
+            && let DeliveryState::Sent { .. } = found.state
         {
             self.outstanding -= 1;
             self.remove(subject);
         }
     }
 
-    /// A client may be notified of everything that it watches in one burst, and then of little for days. The memory for
-    /// many subjects is therefore released when the last one is removed.
+    /// Removes a pending push. The outbox shrinks when it becomes empty, because a client may get one large
+    /// burst of pushes and then few for days.
     fn remove(&mut self, subject: &K) {
         self.subjects.remove(subject);
         if self.subjects.is_empty() && self.subjects.capacity() > RETAINED_CAPACITY {
@@ -251,16 +251,16 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
         }
     }
 
-    /// Makes the subjects whose retry delay has elapsed ready to send.
+    /// Makes the pushes whose retry delay has elapsed ready to send.
     pub fn release_due_retries(&mut self, now: Instant) {
-        while let Some((until, _)) = self.resting.first()
+        while let Some((until, _)) = self.awaiting_retry.first()
             && *until <= now
         {
-            let Some((_, subject)) = self.resting.pop_first() else {
+            let Some((_, subject)) = self.awaiting_retry.pop_first() else {
                 return;
             };
             if let Some(found) = self.subjects.get_mut(&subject) {
-                found.state = State::Ready;
+                found.state = DeliveryState::Ready;
                 self.ready.push_back(subject);
             }
         }
@@ -268,7 +268,7 @@ impl<K: Clone + Eq + Hash + Ord> Outbox<K> {
 
     /// When [`Outbox::release_due_retries`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
-        self.resting.first().map(|(until, _)| *until)
+        self.awaiting_retry.first().map(|(until, _)| *until)
     }
 
     /// True if there is nothing to send and nothing unacknowledged.
@@ -283,22 +283,22 @@ mod tests {
     use crate::clock;
 
     fn drain(outbox: &mut Outbox<u32>) -> Vec<u32> {
-        std::iter::from_fn(|| outbox.take().map(|(subject, _)| subject)).collect()
+        std::iter::from_fn(|| outbox.take_next_push().map(|(subject, _)| subject)).collect()
     }
 
     #[tokio::test(start_paused = true)]
-    async fn one_push_per_subject_in_flight_and_last_change_is_sent() {
+    async fn one_push_per_key_is_in_flight_and_last_change_is_sent() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_secs(1);
-        outbox.mark_pending(1, now);
-        outbox.mark_pending(1, later);
-        outbox.mark_pending(2, now);
+        outbox.enqueue(1, now);
+        outbox.enqueue(1, later);
+        outbox.enqueue(2, now);
         assert_eq!(drain(&mut outbox), [1, 2]);
-        outbox.mark_pending(1, later);
-        outbox.mark_pending(1, later + Duration::from_secs(1));
-        assert_eq!(outbox.take(), None, "one is on its way");
+        outbox.enqueue(1, later);
+        outbox.enqueue(1, later + Duration::from_secs(1));
+        assert_eq!(outbox.take_next_push(), None, "one is on its way");
         outbox.on_ack(&1);
-        assert_eq!(outbox.take(), Some((1, later)));
+        assert_eq!(outbox.take_next_push(), Some((1, later)));
         outbox.on_ack(&1);
         outbox.on_ack(&1);
         outbox.on_ack(&2);
@@ -308,34 +308,34 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn retries_back_off_and_stop() {
         let (mut outbox, mut now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for failure in 1..=PushRetryPolicy::LINEAR_BACKOFF.max {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             let rest = Duration::from_secs(2 * u64::from(failure));
             assert_eq!(outbox.next_deadline(), Some(now + rest));
-            outbox.mark_pending(1, now);
+            outbox.enqueue(1, now);
             outbox.release_due_retries(now + rest - Duration::from_millis(1));
-            assert_eq!(outbox.take(), None);
+            assert_eq!(outbox.take_next_push(), None);
             now += rest;
             outbox.release_due_retries(now);
         }
         assert_eq!(drain(&mut outbox), [1]);
         assert_eq!(outbox.on_failure(&1, now), PushFailureAction::GiveUp);
         assert_eq!(
-            outbox.take_retries(),
+            outbox.take_retry_count(),
             u64::from(PushRetryPolicy::LINEAR_BACKOFF.max)
         );
-        assert_eq!(outbox.take_retries(), 0);
+        assert_eq!(outbox.take_retry_count(), 0);
     }
 
     #[tokio::test(start_paused = true)]
     async fn fixed_interval_retries_never_stop() {
         let (mut outbox, mut now) = (Outbox::new(PushRetryPolicy::FIXED_INTERVAL), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for _ in 0..1_000 {
             assert_eq!(drain(&mut outbox), [1]);
-            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::Rests);
+            assert_eq!(outbox.on_failure(&1, now), PushFailureAction::RetryLater);
             now += Duration::from_secs(1);
             assert_eq!(outbox.next_deadline(), Some(now));
             outbox.release_due_retries(now);
@@ -343,18 +343,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn deferred_push_waits_and_blocks_no_other() {
+    async fn deferred_push_does_not_block_other_pushes() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let later = now + Duration::from_millis(20);
-        outbox.mark_pending_after_delay(1, now, later);
-        outbox.mark_pending_after_delay(1, now, later + Duration::from_secs(1));
-        outbox.mark_pending(1, now);
-        outbox.mark_pending(2, now);
+        outbox.enqueue_delayed(1, now, later);
+        outbox.enqueue_delayed(1, now, later + Duration::from_secs(1));
+        outbox.enqueue(1, now);
+        outbox.enqueue(2, now);
         assert_eq!(drain(&mut outbox), [2]);
         assert_eq!(outbox.next_deadline(), Some(later));
         outbox.release_due_retries(later);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending_after_delay(1, later, later + Duration::from_secs(1));
+        outbox.enqueue_delayed(1, later, later + Duration::from_secs(1));
         outbox.on_ack(&1);
         assert_eq!(
             drain(&mut outbox),
@@ -366,14 +366,14 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn ack_resets_failure_count() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         for _ in 0..3 {
             assert_eq!(drain(&mut outbox), [1]);
             outbox.on_failure(&1, now);
             outbox.release_due_retries(now + Duration::from_secs(60));
         }
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         outbox.on_ack(&1);
         assert_eq!(drain(&mut outbox), [1]);
         outbox.on_failure(&1, now);
@@ -384,7 +384,7 @@ mod tests {
     async fn outstanding_pushes_are_bounded_and_none_is_lost() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
         let all = OUTSTANDING_MAX as u32 + 10;
-        (0..all).for_each(|subject| outbox.mark_pending(subject, now));
+        (0..all).for_each(|subject| outbox.enqueue(subject, now));
         assert_eq!(drain(&mut outbox).len(), OUTSTANDING_MAX);
         outbox.on_ack(&5);
         outbox.on_failure(&6, now);
@@ -392,18 +392,18 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn dropped_subject_is_not_retried_and_can_be_marked_again() {
+    async fn cancelled_push_is_not_retried_and_can_be_queued_again() {
         let (mut outbox, now) = (Outbox::default(), clock::now());
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         assert_eq!(drain(&mut outbox), [1]);
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         outbox.cancel_sent_push(&1);
         outbox.cancel_sent_push(&1);
         assert_eq!(
             (drain(&mut outbox), outbox.is_empty(), outbox.outstanding),
             (vec![], true, 0)
         );
-        outbox.mark_pending(1, now);
+        outbox.enqueue(1, now);
         assert_eq!(drain(&mut outbox), [1]);
     }
 }

@@ -2,8 +2,8 @@
 //! if notifying them is expensive.
 //!
 //! ```text
-//!           mark            take                told                window over
-//!  (quiet) ─────▶ due now ───────▶ being told ───────▶ in its window ───────────▶ (quiet)
+//!           mark            take                sent                window over
+//!  (quiet) ─────▶ due now ───────▶ being sent ───────▶ in its window ───────────▶ (quiet)
 //!                    ▲                                   │ marked meanwhile
 //!                    └───────────────────────────────────┘ (when the window is over)
 //! ```
@@ -18,20 +18,22 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Maximum length of a window for ordinary amounts of data. Nacos merges changes over the same interval.
+/// Maximum time for which service changes are coalesced into one push of ordinary size. Nacos merges changes over
+/// the same interval.
 const WINDOW_MAX: Duration = Duration::from_millis(500);
-/// Maximum length of a window for large amounts of data. (A thousand subscribers of a thousand instances receive 340 MB
-/// each time.)
+/// Maximum length of a coalescing window for large amounts of data. (A thousand subscribers of a thousand
+/// instances receive 340 MB each time.)
 const LARGE_PUSH_WINDOW_MAX: Duration = Duration::from_secs(1);
 /// Above this number of bytes for all subscribers together, [`LARGE_PUSH_WINDOW_MAX`] applies.
 const LARGE_PUSH_BYTES: u64 = 64 << 20;
-/// Minimum length of a window. It reduces the load on SDKs, which compare all instances after each push.
+/// Minimum length of a coalescing window. It reduces the load on SDKs, which compare all instances after each
+/// push.
 const WINDOW_MIN: Duration = Duration::from_millis(10);
-/// Cost of notifying one subscriber, excluding the per-byte cost (`docs/reference/benchmarks.md`).
+/// Cost of notifying one subscriber, excluding the per-byte cost (measured with `loadtest push`).
 const COST_PER_SUBSCRIBER_NS: u64 = 20_000;
 /// Cost of sending a byte: copying it into a frame and through TLS or the kernel.
 const COST_PER_BYTE_NS: u64 = 2;
-/// Notifying the subscribers of one service may use at most 1/10 of a CPU; this is the divisor.
+/// Pushes of one service may use at most one CPU divided by this number.
 const CPU_BUDGET_DIVISOR: u64 = 10;
 
 /// How long later changes of a service must wait after a push of `bytes` to each of this many subscribers.
@@ -50,31 +52,31 @@ pub fn coalescing_window(subscribers: usize, bytes: usize) -> Duration {
     Duration::from_nanos(cost_ns).clamp(WINDOW_MIN, max)
 }
 
-/// Changed subjects and their scheduled send times. Does not read the clock.
+/// Changed services and their scheduled send times. Does not read the clock.
 #[derive(Debug)]
-pub struct Pacing<K> {
+pub struct PushPacer<K> {
     subjects: HashMap<K, PacingWindow>,
-    /// Next deadline of each subject. Contains each exactly once.
+    /// Next deadline of each service. Contains each exactly once.
     timers: BTreeSet<(Instant, K)>,
 }
 
 #[derive(Debug)]
 struct PacingWindow {
-    /// Time of the oldest change that was not sent; `None` if there was none in this window.
+    /// Time of the oldest change that was not sent; `None` if there was none in this coalescing window.
     since: Option<Instant>,
 }
 
-impl<K> Default for Pacing<K> {
-    fn default() -> Pacing<K> {
-        Pacing {
+impl<K> Default for PushPacer<K> {
+    fn default() -> PushPacer<K> {
+        PushPacer {
             subjects: HashMap::new(),
             timers: BTreeSet::new(),
         }
     }
 }
 
-impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
-    /// Records a change.
+impl<K: Clone + Eq + Hash + Ord> PushPacer<K> {
+    /// Records that a service has changed, so that it is pushed when due.
     pub fn record_change(&mut self, subject: K, now: Instant) {
         match self.subjects.entry(subject) {
             Entry::Vacant(entry) => {
@@ -87,9 +89,9 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         }
     }
 
-    /// Takes the subjects to send now, with the time of the oldest change of each. The caller must then call
-    /// [`Pacing::record_sent`] for each.
-    pub fn take(&mut self, now: Instant) -> Vec<(K, Instant)> {
+    /// Takes the services to push now, with the time of the oldest change of each. The caller must then call
+    /// [`PushPacer::record_sent`] for each.
+    pub fn take_due(&mut self, now: Instant) -> Vec<(K, Instant)> {
         let mut due = Vec::new();
         while let Some((at, _)) = self.timers.first()
             && *at <= now
@@ -107,24 +109,24 @@ impl<K: Clone + Eq + Hash + Ord> Pacing<K> {
         due
     }
 
-    /// Records that the subject was sent; later changes wait until the given time.
+    /// Records that the service was pushed; later changes wait until the given time.
     pub fn record_sent(&mut self, subject: K, until: Instant) {
         if self.subjects.contains_key(&subject) {
             self.timers.insert((until, subject));
         }
     }
 
-    /// When [`Pacing::take`] must be called next.
+    /// When [`PushPacer::take_due`] must be called next.
     pub fn next_deadline(&self) -> Option<Instant> {
         self.timers.first().map(|(at, _)| *at)
     }
 
-    /// Number of subjects that are pending or whose window is still open.
+    /// Number of services that have a pending push or an open coalescing window.
     pub fn len(&self) -> usize {
         self.subjects.len()
     }
 
-    /// True if no subject is pending or has an open window.
+    /// True if no service has a pending push or an open coalescing window.
     pub fn is_empty(&self) -> bool {
         self.subjects.is_empty()
     }
@@ -139,41 +141,41 @@ mod tests {
 
     #[tokio::test(start_paused = true)]
     async fn first_change_is_sent_immediately_and_last_at_window_end() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("s", now);
-        assert_eq!(pacing.take(now), [("s", now)]);
+        assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_sent("s", now + 100 * MS);
         for ms in 1..100 {
             pacing.record_change("s", now + ms * MS);
-            assert_eq!(pacing.take(now + ms * MS), []);
+            assert_eq!(pacing.take_due(now + ms * MS), []);
         }
         assert_eq!(pacing.next_deadline(), Some(now + 100 * MS));
-        assert_eq!(pacing.take(now + 100 * MS), [("s", now + MS)]);
+        assert_eq!(pacing.take_due(now + 100 * MS), [("s", now + MS)]);
         pacing.record_sent("s", now + 200 * MS);
-        assert_eq!(pacing.take(now + 200 * MS), []);
+        assert_eq!(pacing.take_due(now + 200 * MS), []);
         assert!(pacing.is_empty() && pacing.next_deadline().is_none());
     }
 
     #[tokio::test(start_paused = true)]
     async fn change_during_push_is_sent_afterwards() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("s", now);
-        assert_eq!(pacing.take(now), [("s", now)]);
+        assert_eq!(pacing.take_due(now), [("s", now)]);
         pacing.record_change("s", now + MS);
-        assert_eq!(pacing.take(now + 5 * MS), []);
+        assert_eq!(pacing.take_due(now + 5 * MS), []);
         pacing.record_sent("s", now + 20 * MS);
-        assert_eq!(pacing.take(now + 20 * MS), [("s", now + MS)]);
+        assert_eq!(pacing.take_due(now + 20 * MS), [("s", now + MS)]);
     }
 
     #[tokio::test(start_paused = true)]
     async fn services_do_not_wait_for_each_other() {
-        let (mut pacing, now) = (Pacing::default(), clock::now());
+        let (mut pacing, now) = (PushPacer::default(), clock::now());
         pacing.record_change("loud", now);
-        pacing.take(now);
+        pacing.take_due(now);
         pacing.record_sent("loud", now + 500 * MS);
         pacing.record_change("loud", now + MS);
         pacing.record_change("quiet", now + 2 * MS);
-        assert_eq!(pacing.take(now + 2 * MS), [("quiet", now + 2 * MS)]);
+        assert_eq!(pacing.take_due(now + 2 * MS), [("quiet", now + 2 * MS)]);
     }
 
     #[test]

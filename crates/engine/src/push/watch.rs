@@ -1,4 +1,4 @@
-//! The watches of a registered client.
+//! The config listeners of one long poll or gRPC connection.
 
 use std::sync::Arc;
 
@@ -11,17 +11,17 @@ use domain::model::ConfigKey;
 /// A registered client: a long poll with all its configs, or a connection that adds and removes watches over time.
 /// Dropping this removes the client, for example when it closes its connection.
 #[derive(Debug)]
-pub struct Watch {
+pub struct ClientConfigWatches {
     push: Arc<ConfigPush>,
     id: WatcherId,
     watcher: Arc<ConfigWatcher>,
-    /// All slots that were ever used are below this number.
+    /// Exclusive upper bound of the watch slot numbers that this client has ever used.
     slots_end: usize,
 }
 
-impl Watch {
-    pub(super) fn new(push: Arc<ConfigPush>, id: WatcherId, watcher: Arc<ConfigWatcher>) -> Watch {
-        Watch {
+impl ClientConfigWatches {
+    pub(super) fn new(push: Arc<ConfigPush>, id: WatcherId, watcher: Arc<ConfigWatcher>) -> ClientConfigWatches {
+        ClientConfigWatches {
             push,
             id,
             watcher,
@@ -50,7 +50,8 @@ impl Watch {
         Ok(slot)
     }
 
-    /// Adds several watches in one lock acquisition, so the batch must be small. Their slots follow the existing ones.
+    /// Adds several watches in one lock acquisition, so the batch must be small. They get the next consecutive slot
+    /// numbers.
     pub(super) fn add_batch<'a>(
         &mut self,
         keys: impl Iterator<Item = (&'a mut ConfigKey, ClientConfigVersion)>,
@@ -63,7 +64,7 @@ impl Watch {
             let (slot, name) = shared.listeners.watch(self.id, key, seen);
             assert!(
                 slot == Slot(self.slots_end),
-                "slots of a new watcher are counted from 0"
+                "the watch IDs of a new config listener must be consecutive from 0"
             );
             *key = name;
             self.slots_end += 1;
@@ -71,12 +72,12 @@ impl Watch {
         Ok(())
     }
 
-    /// Stores the version that the client has.
+    /// Stores the MD5 of the config content that the client has.
     pub fn set_client_version(&self, slot: Slot, seen: ClientConfigVersion) {
         self.push.lock().listeners.set_watch_data(self.id, slot, seen);
     }
 
-    /// The version that the client last reported; `None` if there is no such watch.
+    /// The config MD5 that the client last reported; `None` if there is no such watch.
     pub fn client_version(&self, slot: Slot) -> Option<ClientConfigVersion> {
         self.push.lock().listeners.watch_data(self.id, slot).copied()
     }
@@ -87,7 +88,7 @@ impl Watch {
     }
 }
 
-impl Drop for Watch {
+impl Drop for ClientConfigWatches {
     fn drop(&mut self) {
         let mut slot = 0;
         while slot < self.slots_end {
@@ -99,6 +100,6 @@ impl Drop for Watch {
         }
         let mut shared = self.push.lock();
         shared.long_polls -= usize::from(self.watcher.id().is_empty());
-        shared.listeners.remove(self.id);
+        shared.listeners.remove_watcher(self.id);
     }
 }

@@ -6,10 +6,10 @@ use super::{Network, Sources, value};
 use domain::model::NamespaceId;
 use domain::model::dns::{self, Namespaces};
 
-/// Maximum length of the suffix. The rest of a DNS name is needed for service names and addresses.
+/// Maximum length of the DNS domain suffix. The rest of a DNS name is needed for service names and addresses.
 const SUFFIX_MAX: usize = 100;
 
-/// The DNS port.
+/// Settings of the DNS server.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Dns {
     /// Listen address, for UDP and TCP.
@@ -25,15 +25,17 @@ pub struct Dns {
 
 /// Reads the DNS settings; `None` if there is no DNS port.
 pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
-    let port = sources.take("RNACOS_DNS_PORT", value::port, || 0);
-    let host = sources.take("RNACOS_DNS_HOST", value::ip, || IpAddr::V4(Ipv4Addr::LOCALHOST));
-    let namespaces = sources.take_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
-    let ttl_s = sources.take(
+    let port = sources.read_or_default("RNACOS_DNS_PORT", value::parse_port, || 0);
+    let host = sources.read_or_default("RNACOS_DNS_HOST", value::parse_ip_address, || {
+        IpAddr::V4(Ipv4Addr::LOCALHOST)
+    });
+    let namespaces = sources.read_optional("RNACOS_DNS_NAMESPACES", parse_dns_namespaces);
+    let ttl_s = sources.read_or_default(
         "RNACOS_DNS_TTL",
         |text| value::parse_integer_in_range(text, 0, 3_600),
         || 5,
     );
-    let suffix = sources.take("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
+    let suffix = sources.read_or_default("RNACOS_DNS_SUFFIX", parse_dns_suffix, || "nacos".to_owned());
     if port == 0 {
         let others = [
             "RNACOS_DNS_HOST",
@@ -48,7 +50,7 @@ pub(super) fn read(sources: &mut Sources, network: &Network) -> Option<Dns> {
         return None;
     }
     if [network.http_port, network.grpc_port].contains(&port) {
-        sources.report_error("RNACOS_DNS_PORT", "must differ from the HTTP and gRPC ports");
+        sources.report_error("RNACOS_DNS_PORT", "the DNS port must differ from the HTTP and gRPC ports");
     }
     Some(Dns {
         address: SocketAddr::new(host, port),

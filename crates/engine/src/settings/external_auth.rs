@@ -31,8 +31,8 @@ impl Company {
         self.ldap.is_some() || self.oidc.is_some()
     }
 
-    /// A fingerprint that differs between nodes that resolve different accounts, or assign them different roles. 0
-    /// without SSO or LDAP. It does not cover secrets and addresses, which may differ.
+    /// A hash of the settings that determine accounts and their roles, for comparison between nodes. 0
+    /// without SSO or LDAP. It excludes secrets and addresses, which may differ.
     pub fn fingerprint(&self) -> u64 {
         if !self.is_used() {
             return 0;
@@ -64,13 +64,14 @@ pub(super) fn read(sources: &mut Sources) -> Company {
     let oidc = oidc::read(sources);
     if plain.is_some() && oidc.is_some() {
         let expected =
-            "conflicts with RNACOS_OIDC_ISSUER, which configures another provider: remove one of them";
+            "this setting conflicts with RNACOS_OIDC_ISSUER, which configures another identity provider: \
+             remove one of them";
         sources.report_error(oauth2::ENABLE, expected);
     }
     let company = Company {
         ldap,
         oidc: oidc.or(plain),
-        with_passwords: sources.take(PASSWORD_LOGIN, value::boolean, || true),
+        with_passwords: sources.read_or_default(PASSWORD_LOGIN, value::parse_boolean, || true),
     };
     if !company.with_passwords && !company.is_used() {
         let expected = "users would be unable to log in: also set RNACOS_OIDC_ISSUER or RNACOS_LDAP_URL (docs/guides/sso.md)";
@@ -118,7 +119,7 @@ impl GroupRoles {
 }
 
 /// Parses `ROLE=GROUP;ROLE=GROUP`. Group names may contain commas and equals signs.
-fn group_roles(text: &str) -> value::ParseResult<GroupRoles> {
+fn parse_group_roles(text: &str) -> value::ParseResult<GroupRoles> {
     let expected =
         || "expected ROLE=GROUP entries separated by `;`, such as ROLE_ADMIN=ops;shop=/shop/dev".to_owned();
     let mut roles = GroupRoles::default();
@@ -132,7 +133,7 @@ fn group_roles(text: &str) -> value::ParseResult<GroupRoles> {
         roles.by_group.push((role.into(), group.into()));
     }
     if roles.by_group.len() > MAPPED_ROLES_MAX {
-        return Err(format!("expected at most {MAPPED_ROLES_MAX} entries"));
+        return Err(format!("expected at most {MAPPED_ROLES_MAX} ROLE=GROUP entries"));
     }
     Ok(roles)
 }
@@ -164,7 +165,7 @@ fn parse_or_report<T>(
 /// server runs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum StoredSecret {
-    /// The secret.
+    /// A secret that is set directly.
     Text(Secret),
     /// The file that contains the secret.
     File(PathBuf),
@@ -180,24 +181,25 @@ impl StoredSecret {
             StoredSecret::Text(secret) => return Ok(secret.clone()),
             StoredSecret::File(path) => path,
         };
-        let wrong = |why: &dyn std::fmt::Display| io::Error::other(format!("{}: {why}", path.display()));
+        let wrong =
+            |reason: &dyn std::fmt::Display| io::Error::other(format!("{}: {reason}", path.display()));
         let bytes = read_file(path).map_err(|error| wrong(&error))?;
-        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the file is not valid UTF-8"))?;
+        let text = String::from_utf8(bytes).map_err(|_| wrong(&"the secret file is not valid UTF-8"))?;
         let text = text.trim_end_matches(['\r', '\n']);
         if text.is_empty() {
-            return Err(wrong(&"the file is empty"));
+            return Err(wrong(&"the secret file is empty"));
         }
         Ok(Secret::new(text.to_owned()))
     }
 }
 
 /// Reads a secret that is either in the setting `name` or in the file that the setting `file` names.
-fn stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
-    let text = sources.take_secret(name, |text| Ok(Secret::new(text.to_owned())));
-    let path = sources.take_optional(file, value::parse_string);
+fn read_stored_secret(sources: &mut Sources, name: &'static str, file: &'static str) -> Option<StoredSecret> {
+    let text = sources.read_secret(name, |text| Ok(Secret::new(text.to_owned())));
+    let path = sources.read_optional(file, value::parse_string);
     match (text, path) {
         (Some(text), Some(_)) => {
-            sources.report_error(file, &format!("conflicts with {name}: remove one of them"));
+            sources.report_error(file, &format!("this setting conflicts with {name}: remove one of them"));
             Some(StoredSecret::Text(text))
         }
         (Some(text), None) => Some(StoredSecret::Text(text)),

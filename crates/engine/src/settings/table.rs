@@ -1,7 +1,7 @@
 //! The single definition of every setting: its names, default and description. `--help`, `--print-settings`, the check
 //! for unknown names and the tables in docs/reference/settings.md are generated from these rows.
 
-/// One setting.
+/// Definition of a setting.
 #[derive(Clone, Copy, Debug)]
 pub struct Setting {
     /// Name in the environment and in env files.
@@ -28,7 +28,7 @@ pub struct Setting {
 pub struct UnsupportedVariable {
     /// Name of the variable.
     pub name: &'static str,
-    /// Why it is not supported, and what to do instead.
+    /// Why the variable is not supported, and what to do instead.
     pub why: &'static str,
 }
 
@@ -42,7 +42,7 @@ const ACCESS_HELP_GROUP: &str = "Authentication and permissions";
 const EXTERNAL_AUTH: &str = "SSO and LDAP";
 const OPERATION_HELP_GROUP: &str = "Operation";
 
-const fn row(
+const fn define_setting(
     group: &'static str,
     since: &'static str,
     name: &'static str,
@@ -65,7 +65,7 @@ const fn row(
 
 /// Every setting, in the order `--help` shows them.
 pub const SETTINGS: &[Setting] = &[
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_PORT",
@@ -74,7 +74,7 @@ pub const SETTINGS: &[Setting] = &[
         "8848",
         "Port of the HTTP API. 0 picks a free port.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_PORT",
@@ -84,7 +84,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port of the gRPC API, also used between nodes. SDKs compute it as HTTP port + 1000: change it only if you \
          also change it in the SDKs.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_CONSOLE_PORT",
@@ -94,7 +94,7 @@ pub const SETTINGS: &[Setting] = &[
         "Port that serves only the web console, for networks in which users must not reach the API. 0 disables it. \
          The HTTP port also serves the console.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_CONSOLE_HOST",
@@ -103,7 +103,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_SDK_HOST",
         "Address that the console port listens on.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_SDK_HOST",
@@ -112,7 +112,7 @@ pub const SETTINGS: &[Setting] = &[
         "0.0.0.0",
         "Address that the HTTP port and the gRPC port listen on. With 127.0.0.1, only this machine can connect. `::` listens on IPv6 too, and is the default if RNACOS_RAFT_NODE_ADDR is an IPv6 address.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_WORKERS",
@@ -121,7 +121,7 @@ pub const SETTINGS: &[Setting] = &[
         "number of cores",
         "Number of worker threads. HTTP, gRPC and peer connections share them.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_HTTP_CONNECTIONS_MAX",
@@ -131,7 +131,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of open HTTP connections. An additional 10% is available to addresses with few connections. \
          Other connections get 503 and are closed. HTTP and gRPC connections also share the open file limit.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.3",
         "RNACOS_GRPC_CONNECTIONS_MAX",
@@ -141,7 +141,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of open gRPC client connections. An additional 10% is available to addresses with few \
          connections. Other connections are closed.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.4",
         "RNACOS_COMPRESS",
@@ -151,7 +151,7 @@ pub const SETTINGS: &[Setting] = &[
         "Compress instance lists and configs of 32 KiB or more with gzip, for gRPC clients that support it. HTTP \
          responses are never compressed.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_TRUSTED_PROXIES",
@@ -162,7 +162,7 @@ pub const SETTINGS: &[Setting] = &[
          `X-Forwarded-For` only from these proxies, and notifies the clients behind them over UDP. During overload, \
          each gRPC connection from such a proxy has its own quota.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_ORIGINS",
@@ -172,7 +172,7 @@ pub const SETTINGS: &[Setting] = &[
         "Origins that may send cross-site writes without authentication, such as `https://tools.example.com`. Such \
          writes from any other origin get 403.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.5.0",
         "RNACOS_HTTP_ALLOWED_HOSTS",
@@ -180,10 +180,9 @@ pub const SETTINGS: &[Setting] = &[
         "LIST",
         "all",
         "Domain names allowed in the `Host` header, to protect against DNS rebinding. IP addresses, names without a \
-         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. `rnacos dev` \
-         allows only those by default.",
+         dot, and names ending in `.localhost`, `.local`, `.internal` or `.test` are always allowed. By default, `rnacos dev` allows no other names.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_PARAM_CHECK",
@@ -194,7 +193,7 @@ pub const SETTINGS: &[Setting] = &[
          all visible characters, as `nacos.core.param.check.enabled=false` does in Nacos. Use the same value on all \
          nodes.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_CERT_FILE",
@@ -204,7 +203,7 @@ pub const SETTINGS: &[Setting] = &[
         "Certificate chain (PEM) for TLS on the gRPC port, which also accepts plaintext. The server reloads the file \
          when it changes, and on SIGHUP.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_KEY_FILE",
@@ -213,7 +212,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "Private key (PEM) of the certificate in RNACOS_GRPC_TLS_CERT_FILE.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.1",
         "RNACOS_GRPC_TLS_REQUIRED",
@@ -223,7 +222,7 @@ pub const SETTINGS: &[Setting] = &[
         "Reject plaintext gRPC requests from clients. Connections between nodes are controlled by `RNACOS_PEER_TLS` \
          instead.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.3",
         "RNACOS_HTTP_TLS_REQUIRED",
@@ -232,7 +231,7 @@ pub const SETTINGS: &[Setting] = &[
         "false",
         "Reject plaintext HTTP requests, except over loopback. Also applies to the console.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_TLS_CERT_FILE",
@@ -242,7 +241,7 @@ pub const SETTINGS: &[Setting] = &[
         "Certificate chain (PEM) for TLS on the HTTP port, which also accepts plaintext. The server reloads the file \
          when it changes, and on SIGHUP.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_HTTP_TLS_KEY_FILE",
@@ -251,7 +250,7 @@ pub const SETTINGS: &[Setting] = &[
         "same as for the gRPC port",
         "Private key (PEM) of the certificate in RNACOS_HTTP_TLS_CERT_FILE.",
     ),
-    row(
+    define_setting(
         NETWORK,
         "0.2",
         "RNACOS_TLS_CLIENT_CA_FILE",
@@ -261,7 +260,7 @@ pub const SETTINGS: &[Setting] = &[
         "CA certificates (PEM) for verifying clients. If set, a client that connects to either port with TLS must \
          present a certificate signed by one of these CAs. Other nodes are exempt.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_DATA_DIR",
@@ -270,7 +269,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_CONFIG_DB_DIR",
         "Data directory of this node. Takes precedence over RNACOS_CONFIG_DB_DIR.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_CONFIG_DB_DIR",
@@ -279,7 +278,7 @@ pub const SETTINGS: &[Setting] = &[
         "nacos_db",
         "Legacy name of RNACOS_DATA_DIR. A relative path is resolved against the working directory.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.1",
         "RNACOS_DISK_RESERVE",
@@ -290,7 +289,7 @@ pub const SETTINGS: &[Setting] = &[
          the disk; reads and deletes still work. The next table compaction needs up to about 900 MiB in addition. \
          Units: KiB, MiB, GiB.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.5.0",
         "RNACOS_RETENTION_INTERVAL_MS",
@@ -300,7 +299,7 @@ pub const SETTINGS: &[Setting] = &[
         "Interval at which the oldest day of expired history and audit log entries is deleted. Nothing is deleted \
          until the clock has run this long without a jump. Reduce it only for tests.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_DIR",
@@ -309,7 +308,7 @@ pub const SETTINGS: &[Setting] = &[
         "none: no scheduled backups",
         "Directory for the scheduled backups of this node, preferably on another volume. Multiple nodes can share it.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_EVERY",
@@ -318,7 +317,7 @@ pub const SETTINGS: &[Setting] = &[
         "24h",
         "Interval between scheduled backups. Units: m, h, d.",
     ),
-    row(
+    define_setting(
         STORAGE,
         "0.2",
         "RNACOS_BACKUP_KEEP",
@@ -329,17 +328,17 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             STORAGE,
             "0.2",
             "RNACOS_BACKUP_TOKEN",
             "backup-token",
             "SECRET",
-            "none: the endpoint is disabled",
+            "none: the backup endpoint is disabled",
             "Token for `GET /rnacos/backup?token=…`, which returns a backup to scripts written for r-nacos. At least 32 characters.",
         )
     },
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_NODE_ID",
@@ -349,7 +348,7 @@ pub const SETTINGS: &[Setting] = &[
         "ID of this node: a positive integer, unique in the cluster. A Kubernetes pod name also works: `rnacos-0` is \
          node 1.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_NODE_ADDR",
@@ -358,17 +357,17 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_SDK_HOST (127.0.0.1 if that is 0.0.0.0) and gRPC port",
         "Address at which the other nodes reach the gRPC port of this node. The host can be a DNS name.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.4",
         "RNACOS_CLIENT_ADDR",
         "client-addr",
         "HOST:PORT",
-        "none: no server list",
+        "none: /nacos/serverlist is disabled",
         "Address at which clients reach the HTTP port of this node. If it is set on every node, `/nacos/serverlist` \
          lists these addresses without authentication, for SDKs configured with an `endpoint`.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_AUTO_INIT",
@@ -379,7 +378,7 @@ pub const SETTINGS: &[Setting] = &[
         "Bootstrap a new cluster if the data directory is empty. Used only at the first start. Set it to false on \
          the first node once a second node has joined.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.1",
         "RNACOS_RAFT_JOIN_ADDR",
@@ -389,7 +388,7 @@ pub const SETTINGS: &[Setting] = &[
         "gRPC address of any member of the cluster to join. Used only at the first start; after that, the node reads \
          the members from its data directory.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_RAFT_MEMBERS",
@@ -400,7 +399,7 @@ pub const SETTINGS: &[Setting] = &[
          on all nodes, and do not set RNACOS_RAFT_AUTO_INIT or RNACOS_RAFT_JOIN_ADDR. The first node in the list \
          bootstraps the cluster when all nodes are reachable. A node that has lost its disk rejoins automatically.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.3",
         "RNACOS_CLUSTER_NAME",
@@ -410,7 +409,7 @@ pub const SETTINGS: &[Setting] = &[
         "Cluster name shown in the web console, such as `shanghai-prod`, to distinguish clusters. At most 40 \
          characters in any language. Use the same value on all nodes.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.3",
         "RNACOS_CLUSTER_COLOUR",
@@ -422,7 +421,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             CLUSTER,
             "0.1",
             "RNACOS_CLUSTER_TOKEN",
@@ -434,7 +433,7 @@ pub const SETTINGS: &[Setting] = &[
              an environment variable or a file: flags are visible in the process list.",
         )
     },
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_PEER_TLS",
@@ -443,7 +442,7 @@ pub const SETTINGS: &[Setting] = &[
         "off",
         "TLS between nodes. `prefer`: with nodes that have a certificate (`RNACOS_GRPC_TLS_CERT_FILE`). `require`: with all nodes on other machines.",
     ),
-    row(
+    define_setting(
         CLUSTER,
         "0.2",
         "RNACOS_FEATURE_LEVEL_MAX",
@@ -453,7 +452,7 @@ pub const SETTINGS: &[Setting] = &[
         "Highest feature level that the cluster may reach while a member runs with this setting. Use it to allow a \
          downgrade to the previous version. It does not lower a level that the cluster has already reached.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_MAX_CONTENT",
@@ -462,7 +461,7 @@ pub const SETTINGS: &[Setting] = &[
         "10485760",
         "Maximum size of the content of a config. Larger content is rejected. At most 10 MiB.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_HISTORY_MAX",
@@ -472,7 +471,7 @@ pub const SETTINGS: &[Setting] = &[
         "Number of history entries to keep per config. The oldest are deleted first. Entries older than 30 days are \
          also deleted.",
     ),
-    row(
+    define_setting(
         CONFIG,
         "0.1",
         "RNACOS_CONFIG_DEFAULT_CONSISTENCY",
@@ -483,7 +482,7 @@ pub const SETTINGS: &[Setting] = &[
          node, which can be milliseconds behind. `linearizable`: includes every write acknowledged before the read \
          started; requires the leader.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECKS",
@@ -494,7 +493,7 @@ pub const SETTINGS: &[Setting] = &[
          can use these checks to probe hosts that this server can reach. With `off`, an instance keeps the health \
          status set at registration, or later by a client or operator.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.4",
         "RNACOS_NAMING_KEEP_LOST",
@@ -505,7 +504,7 @@ pub const SETTINGS: &[Setting] = &[
          proxy close at the same time, or most of them and at least 50, their instances are kept for up to 60 s \
          while the clients reconnect. Other instances behind the proxy are removed 2 s after their connection closes.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_NETWORKS",
@@ -515,7 +514,7 @@ pub const SETTINGS: &[Setting] = &[
         "Additional CIDR ranges that health checks may connect to, such as `127.0.0.0/8,fe80::/10`. By default, \
          loopback, link-local, multicast and cloud metadata addresses are blocked.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_HEALTH_CHECK_PORTS",
@@ -524,7 +523,7 @@ pub const SETTINGS: &[Setting] = &[
         "1-65535",
         "Ports that health checks may connect to, such as `80,8000-8999`.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.2",
         "RNACOS_NAMING_METADATA_MAX",
@@ -534,7 +533,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum total length of the metadata keys and values of an instance, cluster or service. At most 32768. Use \
          the same value on all nodes. Corresponds to `nacos.naming.service.metadata.length` in Nacos.",
     ),
-    row(
+    define_setting(
         NAMING,
         "0.1",
         "RNACOS_NAMING_KEEP_EMPTY_SERVICES",
@@ -544,7 +543,7 @@ pub const SETTINGS: &[Setting] = &[
         "Keep empty services that were created explicitly or have settings. By default, they are deleted with their \
          settings after 60 s without an instance, as in Nacos.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_PORT",
@@ -553,7 +552,7 @@ pub const SETTINGS: &[Setting] = &[
         "0",
         "Port on which this node serves DNS queries for services over UDP and TCP, such as 5353. 0 disables it.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_HOST",
@@ -563,7 +562,7 @@ pub const SETTINGS: &[Setting] = &[
         "Address that the DNS port listens on. Any client that can reach it can look up services in the served \
          namespaces without authentication.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_NAMESPACES",
@@ -572,7 +571,7 @@ pub const SETTINGS: &[Setting] = &[
         "public; none if client authentication is enabled",
         "IDs of the namespaces whose services have DNS names, such as `public,dev`, or `*` for all.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_TTL",
@@ -581,7 +580,7 @@ pub const SETTINGS: &[Setting] = &[
         "5",
         "TTL of DNS responses: how long resolvers may cache them. At most 3600.",
     ),
-    row(
+    define_setting(
         DNS,
         "0.4",
         "RNACOS_DNS_SUFFIX",
@@ -590,7 +589,7 @@ pub const SETTINGS: &[Setting] = &[
         "nacos",
         "Domain suffix of the DNS names of services.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_OPEN_API_AUTH",
@@ -602,7 +601,7 @@ pub const SETTINGS: &[Setting] = &[
          an administrator enables client authentication for the whole cluster; until then, nodes behave as with \
          `observe`.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_ADMIN_AUTH",
@@ -612,7 +611,7 @@ pub const SETTINGS: &[Setting] = &[
         "Require authentication for administration: namespaces, cluster, switches, connections and `/v3/admin/`. \
          `auto`: once an administrator exists, or from the first request if RNACOS_INIT_ADMIN_PASSWORD is set.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_ENABLE_CONSOLE_AUTH",
@@ -622,7 +621,7 @@ pub const SETTINGS: &[Setting] = &[
         "Require authentication for all routes under `/v3/console/`, and for users, roles and permissions. `false` \
          takes effect only if RNACOS_SDK_HOST and RNACOS_CONSOLE_HOST are loopback addresses.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_INIT_ADMIN_USERNAME",
@@ -633,7 +632,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_INIT_ADMIN_PASSWORD",
@@ -646,7 +645,7 @@ pub const SETTINGS: &[Setting] = &[
     },
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_TOKEN_SECRET_KEY",
@@ -657,7 +656,7 @@ pub const SETTINGS: &[Setting] = &[
              comma-separated secrets, the first is used for signing and both are accepted.",
         )
     },
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_API_LOGIN_TIMEOUT",
@@ -666,7 +665,7 @@ pub const SETTINGS: &[Setting] = &[
         "18000",
         "Lifetime of a login token.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_AI_PUBLIC",
@@ -676,7 +675,7 @@ pub const SETTINGS: &[Setting] = &[
         "Allow anonymous read access to MCP servers and skills with scope `PUBLIC`: under `/v0.1/servers` and \
          `/registry`, and `GET /v3/client/ai/skills`.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.3",
         "RNACOS_CONSOLE_LOGIN_TIMEOUT",
@@ -685,7 +684,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_API_LOGIN_TIMEOUT",
         "Idle timeout of a web console session.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_LOGIN_FAILURES_PER_MINUTE",
@@ -695,7 +694,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum number of failed logins per user from one address. Additional attempts are rejected for up to a \
          minute. The limit per address across all users is 20 times as high.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_AUDIT_DAYS",
@@ -705,7 +704,7 @@ pub const SETTINGS: &[Setting] = &[
         "Number of days to keep audit log entries, which record who changed what. At most one million entries are \
          kept.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_PASSWORD_POLICY",
@@ -714,7 +713,7 @@ pub const SETTINGS: &[Setting] = &[
         "default",
         "Policy for new passwords. `default`: at least 8 characters, and not one of ten well-known passwords.",
     ),
-    row(
+    define_setting(
         ACCESS_HELP_GROUP,
         "0.2",
         "RNACOS_SERVER_IDENTITY_KEY",
@@ -725,7 +724,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             ACCESS_HELP_GROUP,
             "0.2",
             "RNACOS_SERVER_IDENTITY_VALUE",
@@ -735,7 +734,7 @@ pub const SETTINGS: &[Setting] = &[
             "Secret value of the header named by RNACOS_SERVER_IDENTITY_KEY.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_URL",
@@ -745,7 +744,7 @@ pub const SETTINGS: &[Setting] = &[
         "URL of the LDAP server, such as `ldaps://ldap.example.com`. Separate multiple servers of the same directory \
          with commas. See [the LDAP guide](../guides/ldap.md) for all LDAP settings.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_STARTTLS",
@@ -754,7 +753,7 @@ pub const SETTINGS: &[Setting] = &[
         "false",
         "Use StartTLS on `ldap://` connections before sending anything else.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_CA_FILE",
@@ -763,7 +762,7 @@ pub const SETTINGS: &[Setting] = &[
         "the system CA certificates",
         "CA certificates (PEM) for verifying the LDAP server, or the certificate of the LDAP server itself.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_DN",
@@ -774,7 +773,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_LDAP_BIND_PASSWORD",
@@ -784,7 +783,7 @@ pub const SETTINGS: &[Setting] = &[
             "Password for RNACOS_LDAP_BIND_DN.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_BIND_PASSWORD_FILE",
@@ -794,16 +793,16 @@ pub const SETTINGS: &[Setting] = &[
         "File that contains the bind password, instead of RNACOS_LDAP_BIND_PASSWORD. The server reads it each time \
          it needs the password.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_BASE_DN",
         "ldap-user-base-dn",
         "DN",
         "none",
-        "Base DN for users.",
+        "Base DN under which LDAP users are searched.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_FILTER",
@@ -813,7 +812,7 @@ pub const SETTINGS: &[Setting] = &[
         "Search filter for users; `%s` is replaced by the username. For Active Directory: `(sAMAccountName=%s)`. The \
          default applies only with RNACOS_LDAP_BIND_DN.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DN",
@@ -822,16 +821,16 @@ pub const SETTINGS: &[Setting] = &[
         "cn=%s and uid=%s, under RNACOS_LDAP_USER_BASE_DN",
         "DN with which users bind if RNACOS_LDAP_BIND_DN is not set; `%s` is replaced by the username.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_BASE_DN",
         "ldap-group-base-dn",
         "DN",
         "none",
-        "Base DN for groups.",
+        "Base DN under which LDAP groups are searched.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_GROUP_FILTER",
@@ -841,7 +840,7 @@ pub const SETTINGS: &[Setting] = &[
         "Search filter for the groups of a member; `%s` is replaced by the DN of the member. For example \
          `(member=%s)`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ROLES",
@@ -852,7 +851,7 @@ pub const SETTINGS: &[Setting] = &[
          is a full DN, or the `cn` of an entry directly under RNACOS_LDAP_GROUP_BASE_DN. Use the same value on all \
          nodes.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_ENABLE",
@@ -861,25 +860,25 @@ pub const SETTINGS: &[Setting] = &[
         "true if RNACOS_LDAP_URL is set",
         "For r-nacos compatibility. With `false`, the other LDAP settings have no effect.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_ADMIN_GROUP",
         "ldap-user-admin-group",
         "GROUP,...",
         "none",
-        "For r-nacos compatibility: groups mapped to ROLE_ADMIN.",
+        "For r-nacos compatibility: LDAP groups mapped to ROLE_ADMIN.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEVELOPER_GROUP",
         "ldap-user-developer-group",
         "GROUP,...",
         "none",
-        "For r-nacos compatibility: groups mapped to the role `developer`.",
+        "For r-nacos compatibility: LDAP groups mapped to the role `developer`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_LDAP_USER_DEFAULT_ROLE",
@@ -888,7 +887,7 @@ pub const SETTINGS: &[Setting] = &[
         "none",
         "For r-nacos compatibility: role of every user who logs in with LDAP: ROLE_ADMIN, `developer` or `visitor`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ISSUER",
@@ -898,7 +897,7 @@ pub const SETTINGS: &[Setting] = &[
         "Issuer URL of the OpenID Connect identity provider, exactly as in its `issuer` field. See \
          [the SSO guide](../guides/sso.md) for the settings of several providers.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_ID",
@@ -909,7 +908,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OIDC_CLIENT_SECRET",
@@ -919,7 +918,7 @@ pub const SETTINGS: &[Setting] = &[
             "Client secret of this server at the identity provider.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_CLIENT_SECRET_FILE",
@@ -929,7 +928,7 @@ pub const SETTINGS: &[Setting] = &[
         "File that contains the client secret, instead of RNACOS_OIDC_CLIENT_SECRET. It is read at each login, so it \
          can be replaced without a restart.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_REDIRECT_URL",
@@ -940,7 +939,7 @@ pub const SETTINGS: &[Setting] = &[
          `https://nacos.example.com/v3/auth/oidc/callback`. Register the same URL at the provider. Any node can \
          serve it.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_SCOPES",
@@ -949,7 +948,7 @@ pub const SETTINGS: &[Setting] = &[
         "openid profile email",
         "Scopes to request from the identity provider, separated by spaces.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_USER_CLAIM",
@@ -958,7 +957,7 @@ pub const SETTINGS: &[Setting] = &[
         "preferred_username, else email, else sub",
         "Claim that contains the username for a new user.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_GROUPS_CLAIM",
@@ -967,7 +966,7 @@ pub const SETTINGS: &[Setting] = &[
         "groups",
         "Claim that contains the groups, or a path to it, such as `realm_access.roles`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_ROLES",
@@ -977,7 +976,7 @@ pub const SETTINGS: &[Setting] = &[
         "Mapping of groups to roles, such as `ROLE_ADMIN=ops;shop=/shop/dev`, or of OAuth clients to roles: \
          `shop=client:shop-ci`. Use the same value on all nodes.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_BUTTON",
@@ -986,7 +985,7 @@ pub const SETTINGS: &[Setting] = &[
         "Log in with your company account",
         "Label of the SSO button on the login page.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OIDC_AUDIENCE",
@@ -996,7 +995,7 @@ pub const SETTINGS: &[Setting] = &[
         "Audience (`aud`) of the provider's access tokens that applications may use instead of a token of this \
          server.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_PASSWORD_LOGIN",
@@ -1006,7 +1005,7 @@ pub const SETTINGS: &[Setting] = &[
         "Allow users to log in to the console with a local password. With `false`, only administrators can. \
          Applications are not affected.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_ENABLE",
@@ -1016,28 +1015,28 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: enable login with a plain OAuth 2 provider. Otherwise, the other RNACOS_OAUTH2_* \
          settings have no effect.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_CLIENT_ID",
         "oauth2-client-id",
         "ID",
         "none",
-        "For r-nacos compatibility: client ID of this server at the provider.",
+        "For r-nacos compatibility: client ID of this server at the OAuth 2 provider.",
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             EXTERNAL_AUTH,
             "0.3",
             "RNACOS_OAUTH2_CLIENT_SECRET",
             "oauth2-client-secret",
             "SECRET",
             "none",
-            "For r-nacos compatibility: client secret of this server at the provider.",
+            "For r-nacos compatibility: client secret of this server at the OAuth 2 provider.",
         )
     },
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_REDIRECT_URI",
@@ -1047,16 +1046,16 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: URL to which the provider redirects users after login. It must end with \
          `/rnacos/p/login` or `/v3/auth/oidc/callback`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SERVER_URL",
         "oauth2-server-url",
         "URL",
         "none",
-        "For r-nacos compatibility: base URL of the provider.",
+        "For r-nacos compatibility: base URL of the OAuth 2 provider.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_AUTHORIZATION_URL",
@@ -1065,7 +1064,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/authorize",
         "For r-nacos compatibility: URL of the authorization endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_TOKEN_URL",
@@ -1074,7 +1073,7 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/token",
         "For r-nacos compatibility: URL of the token endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERINFO_URL",
@@ -1083,34 +1082,34 @@ pub const SETTINGS: &[Setting] = &[
         "RNACOS_OAUTH2_SERVER_URL/oauth/userinfo",
         "For r-nacos compatibility: URL of the user info endpoint.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_SCOPES",
         "oauth2-scopes",
         "SCOPES",
         "openid profile",
-        "For r-nacos compatibility: scopes to request from the provider.",
+        "For r-nacos compatibility: scopes to request from the OAuth 2 provider.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USERNAME_CLAIM_NAME",
         "oauth2-username-claim-name",
         "FIELD",
         "username",
-        "For r-nacos compatibility: field that contains the username for a new user.",
+        "For r-nacos compatibility: OAuth 2 user info field that contains the username for a new user.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_NICKNAME_CLAIM_NAME",
         "oauth2-nickname-claim-name",
         "FIELD",
         "name",
-        "For r-nacos compatibility: field that contains the display name shown in the console.",
+        "For r-nacos compatibility: OAuth 2 user info field that contains the display name shown in the console.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_USER_DEFAULT_ROLE",
@@ -1120,7 +1119,7 @@ pub const SETTINGS: &[Setting] = &[
         "For r-nacos compatibility: role of every user who logs in through the provider: ROLE_ADMIN, `developer` or \
          `visitor`.",
     ),
-    row(
+    define_setting(
         EXTERNAL_AUTH,
         "0.3",
         "RNACOS_OAUTH2_BUTTON",
@@ -1129,7 +1128,7 @@ pub const SETTINGS: &[Setting] = &[
         "Log in with your company account",
         "For r-nacos compatibility: label of the SSO button on the login page.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_WRITE_TIMEOUT_MS",
@@ -1139,7 +1138,7 @@ pub const SETTINGS: &[Setting] = &[
         "Maximum time that a write or a linearizable read waits for a leader and a quorum before the server returns \
          an error. Keep it below 3 s, the SDK timeout.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_MEMORY",
@@ -1150,7 +1149,7 @@ pub const SETTINGS: &[Setting] = &[
          subscriptions are derived from it. Set it if the node shares a machine with other programs and has no \
          memory limit of its own.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_SHUTDOWN_TIMEOUT_SECOND",
@@ -1159,7 +1158,7 @@ pub const SETTINGS: &[Setting] = &[
         "10",
         "Maximum time for in-flight requests to finish after SIGTERM before the process exits.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_ENABLE_METRICS",
@@ -1168,7 +1167,7 @@ pub const SETTINGS: &[Setting] = &[
         "true",
         "Serve `/metrics` in the Prometheus text format.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.3",
         "RNACOS_WEBHOOK_NETWORKS",
@@ -1180,7 +1179,7 @@ pub const SETTINGS: &[Setting] = &[
     ),
     Setting {
         secret: true,
-        ..row(
+        ..define_setting(
             OPERATION_HELP_GROUP,
             "0.3",
             "RNACOS_HTTP_PROXY",
@@ -1191,7 +1190,7 @@ pub const SETTINGS: &[Setting] = &[
              names, so the server checks only literal IP addresses in webhook URLs.",
         )
     },
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.4",
         "RNACOS_NO_PROXY",
@@ -1201,7 +1200,7 @@ pub const SETTINGS: &[Setting] = &[
         "Hosts that bypass RNACOS_HTTP_PROXY, such as `example.com,10.0.0.0/8`. A domain includes its subdomains. A \
          CIDR range matches only literal IP addresses in a URL.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RUST_LOG",
@@ -1210,7 +1209,7 @@ pub const SETTINGS: &[Setting] = &[
         "info",
         "Log level, or levels by module: `level,module=level,...`. Logs go to standard error.",
     ),
-    row(
+    define_setting(
         OPERATION_HELP_GROUP,
         "0.1",
         "RNACOS_LOG_FORMAT",
@@ -1231,14 +1230,14 @@ const HEARTBEAT_TIMEOUTS_ADVICE: &str = "the heartbeat timeouts are 15 s and 30 
 
 /// The r-nacos variables that are not supported.
 pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
-    unsupported_variable("RNACOS_CONFIG_DB_FILE", "it has no effect in r-nacos either"),
+    unsupported_variable("RNACOS_CONFIG_DB_FILE", "r-nacos also ignores this variable"),
     unsupported_variable(
         "RNACOS_RUN_IN_DOCKER",
-        "the defaults do not depend on where the server runs",
+        "the default settings are the same inside and outside a container",
     ),
     unsupported_variable(
         "RNACOS_RAFT_SNAPSHOT_LOG_SIZE",
-        "the server truncates the log automatically, by size in bytes",
+        "the server compacts the raft log automatically, based on its size in bytes",
     ),
     unsupported_variable(
         "RNACOS_ENABLE_NO_AUTH_CONSOLE",
@@ -1268,7 +1267,7 @@ pub const UNSUPPORTED_VARIABLES: &[UnsupportedVariable] = &[
     unsupported_variable("RNACOS_NAMING_INSTANCE_TIMEOUT_SECOND", HEARTBEAT_TIMEOUTS_ADVICE),
     unsupported_variable(
         "RNACOS_NAMING_PERPETUAL_INSTANCE_PROBE_INTERVAL_SECOND",
-        "the interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
+        "the health check interval depends on the response time of the instance; see RNACOS_NAMING_HEALTH_CHECKS",
     ),
     unsupported_variable(
         "RNACOS_NAMING_INSTANCE_METADATA_PERSISTENCE_ENABLE",
@@ -1294,7 +1293,7 @@ pub fn find(name: &str) -> Option<&'static Setting> {
 }
 
 /// Renders the settings as Markdown, for docs/reference/settings.md: a section with a table for each group.
-pub fn markdown() -> String {
+pub fn settings_markdown() -> String {
     let mut text = String::new();
     let mut group = "";
     for setting in SETTINGS {
@@ -1319,8 +1318,8 @@ pub fn markdown() -> String {
 }
 
 /// Renders the unsupported r-nacos variables as a Markdown table.
-pub fn unsupported_markdown() -> String {
-    let mut text = String::from("| Variable of r-nacos | Reason, or replacement |\n|---|---|\n");
+pub fn unsupported_variables_markdown() -> String {
+    let mut text = String::from("| r-nacos variable | Reason, or replacement |\n|---|---|\n");
     for variable in UNSUPPORTED_VARIABLES {
         text.push_str(&format!("| `{}` | {} |\n", variable.name, variable.why));
     }

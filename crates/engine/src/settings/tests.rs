@@ -6,19 +6,19 @@ use std::path::Path;
 
 use super::*;
 
-fn variables(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
+fn variable_map(pairs: &[(&str, &str)]) -> BTreeMap<String, String> {
     pairs
         .iter()
         .map(|(name, value)| ((*name).to_owned(), (*value).to_owned()))
         .collect()
 }
 
-fn no_file(_: &Path) -> io::Result<Vec<u8>> {
+fn read_missing_file(_: &Path) -> io::Result<Vec<u8>> {
     Err(io::ErrorKind::NotFound.into())
 }
 
 /// Reads settings from flags, the environment and the file `env01`, which `-e env01` names.
-fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<Loaded, Mistakes> {
+fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Result<LoadedSettings, Mistakes> {
     let mut flags = BTreeMap::new();
     let mut named = None;
     for pair in arguments.chunks(2) {
@@ -32,16 +32,16 @@ fn load_settings(arguments: &[&str], pairs: &[(&str, &str)], file: &str) -> Resu
             None => panic!("there is no flag {flag}"),
         }
     }
-    read(flags, variables(pairs), named, |path| {
+    read(flags, variable_map(pairs), named, |path| {
         if file.is_empty() || path != Path::new("env01") {
-            no_file(path)
+            read_missing_file(path)
         } else {
             Ok(file.as_bytes().to_vec())
         }
     })
 }
 
-fn setting_errors(result: Result<Loaded, Mistakes>) -> Vec<Mistake> {
+fn setting_errors(result: Result<LoadedSettings, Mistakes>) -> Vec<Mistake> {
     match result {
         Err(errors) => errors.0,
         other => panic!("mistakes expected, got {other:?}"),
@@ -313,12 +313,12 @@ fn unsubstituted_variables_are_reported() {
 }
 
 #[test]
-fn public_listener_warns_in_printed_settings() {
+fn listening_on_all_interfaces_adds_warning_to_printed_settings() {
     let printed = |arguments: &[&str]| load_settings(arguments, &[], "").unwrap().printed;
     let open = printed(&[]);
     assert!(open.contains("\n# warning: anyone who can reach"), "{open}");
     assert!(!printed(&["--sdk-host", "10.0.0.1"]).contains("warning"));
-    // Shows the computed values, not how they are computed.
+    // The output shows the computed defaults, not their descriptions.
     assert!(open.contains("# RNACOS_GRPC_PORT: 9848 (default)\n"), "{open}");
     assert!(
         open.contains("# RNACOS_RAFT_AUTO_INIT: true (default)\n"),

@@ -21,16 +21,16 @@ use tokio_rustls::rustls::{
     version,
 };
 
-use super::pair::CertificateKeyPair;
+use super::key_pair::CertificateKeyPair;
 use super::reloadable::Reloadable;
 
 /// TLS channel binding: bytes that only the two ends of the channel know.
 pub type ChannelBinding = [u8; 32];
 
-/// RFC 5705 requires a distinct label for each use.
+/// Label for exporting TLS keying material. RFC 5705 requires a distinct label for each use.
 const EXPORTER_LABEL: &[u8] = b"EXPORTER-rnacos-peer";
 
-/// Exporters of older TLS versions do not cover the entire handshake.
+/// Only TLS 1.3 is allowed: in older versions, exported keying material does not cover the entire handshake.
 const VERSIONS: &[&SupportedProtocolVersion] = &[&version::TLS13];
 
 /// Server name (SNI) that nodes send. Their certificates have other names, or none.
@@ -50,15 +50,18 @@ pub struct PeerTls {
 pub struct Connector {
     required: bool,
     /// Presented to nodes that request a certificate, which only older versions require.
-    own: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
 }
 
 impl Connector {
-    /// Creates the connector for a node. `own` is the certificate of its gRPC port.
-    pub fn for_node(settings: &PeerTls, own: Option<Arc<Reloadable<CertificateKeyPair>>>) -> Connector {
+    /// Creates the connector for a node. `certificate` is the certificate of its gRPC port.
+    pub fn for_node(
+        settings: &PeerTls,
+        certificate: Option<Arc<Reloadable<CertificateKeyPair>>>,
+    ) -> Connector {
         Connector {
             required: settings.required,
-            own,
+            certificate,
         }
     }
 
@@ -82,7 +85,7 @@ impl Connector {
     /// # Errors
     /// The remote node has no certificate, or rejects the certificate of this node.
     pub async fn connect(&self, stream: TcpStream) -> io::Result<(TlsStream<TcpStream>, ChannelBinding)> {
-        let config = config(self.own.as_ref().map(|own| own.get()))?;
+        let config = build_client_config(self.certificate.as_ref().map(|own| own.get()))?;
         let connector = TlsConnector::from(Arc::new(config));
         let name = ServerName::try_from(PEER_SERVER_NAME).map_err(io::Error::other)?;
         let stream = connector.connect(name, stream).await?;
@@ -102,13 +105,13 @@ pub fn binding(connection: &rustls::ServerConnection) -> Option<ChannelBinding> 
     binding.ok().filter(|_| is_new)
 }
 
-fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
+fn build_client_config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
     let provider = Arc::new(ring::default_provider());
     let config = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(VERSIONS)
         .map_err(io::Error::other)?
         .dangerous()
-        .with_custom_certificate_verifier(Arc::new(AnyServerCertificate(provider)));
+        .with_custom_certificate_verifier(Arc::new(AcceptAnyServerCertificate(provider)));
     let mut config = match own {
         None => config.with_no_client_auth(),
         Some(pair) => {
@@ -116,16 +119,16 @@ fn config(own: Option<Arc<CertificateKeyPair>>) -> io::Result<ClientConfig> {
         }
     };
     config.alpn_protocols = vec![b"h2".to_vec()];
-    // All nodes have the same name here, so a session could be offered to another node.
+    // All nodes use the same server name, so a session of one node could be offered to another.
     config.resumption = Resumption::disabled();
     Ok(config)
 }
 
 /// Accepts any certificate whose owner has the key.
 #[derive(Debug)]
-struct AnyServerCertificate(Arc<CryptoProvider>);
+struct AcceptAnyServerCertificate(Arc<CryptoProvider>);
 
-impl ServerCertVerifier for AnyServerCertificate {
+impl ServerCertVerifier for AcceptAnyServerCertificate {
     fn verify_server_cert(
         &self,
         _end_entity: &CertificateDer<'_>,
@@ -169,16 +172,16 @@ impl ServerCertVerifier for AnyServerCertificate {
 
 /// Requests a certificate in the same way as for clients, but accepts any, or none.
 #[derive(Debug)]
-pub(super) struct AnyClientCertificate(Arc<dyn ClientCertVerifier>);
+pub(super) struct AcceptAnyClientCertificate(Arc<dyn ClientCertVerifier>);
 
-impl AnyClientCertificate {
+impl AcceptAnyClientCertificate {
     /// Creates the verifier. `clients` is the verifier for client certificates.
-    pub(super) fn from_client_verifier(clients: Arc<dyn ClientCertVerifier>) -> AnyClientCertificate {
-        AnyClientCertificate(clients)
+    pub(super) fn from_client_verifier(clients: Arc<dyn ClientCertVerifier>) -> AcceptAnyClientCertificate {
+        AcceptAnyClientCertificate(clients)
     }
 }
 
-impl ClientCertVerifier for AnyClientCertificate {
+impl ClientCertVerifier for AcceptAnyClientCertificate {
     fn client_auth_mandatory(&self) -> bool {
         false
     }

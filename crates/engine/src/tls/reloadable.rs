@@ -13,7 +13,7 @@ use arc_swap::ArcSwap;
 use tokio::time::{MissedTickBehavior, interval, sleep};
 use tracing::{error, info};
 
-use crate::platform::{FileStamp, HangupSignal};
+use crate::platform::{FileTimestamp, HangupSignal};
 
 /// Interval at which the files are checked for changes.
 const CHECK_INTERVAL: Duration = Duration::from_secs(10);
@@ -22,7 +22,7 @@ const CHECK_INTERVAL: Duration = Duration::from_secs(10);
 /// delay, before anything is logged.
 const RETRY_AFTER: Duration = Duration::from_secs(1);
 
-/// Number of checks between log messages that report that the files are still invalid.
+/// Number of file checks after which the error about invalid files is logged again.
 const CHECKS_PER_REPEATED_LOG: u32 = 24 * 3_600 / CHECK_INTERVAL.as_secs() as u32;
 
 /// Loads the value from the files. The error says what is wrong with which file.
@@ -33,8 +33,8 @@ pub struct Reloadable<T> {
     files: Vec<PathBuf>,
     read: Box<LoadValueFn<T>>,
     current: ArcSwap<T>,
-    /// State of the files before they were first read.
-    stamps: Vec<Option<FileStamp>>,
+    /// Metadata of the files from before they were first read, for detecting changes.
+    stamps: Vec<Option<FileTimestamp>>,
     /// The error in the current files, if they are invalid.
     failure: Mutex<Option<String>>,
 }
@@ -60,7 +60,7 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         read: impl Fn() -> Result<T, E> + Send + Sync + 'static,
         earlier: impl FnOnce(&E) -> Option<T>,
     ) -> Result<Reloadable<T>, E> {
-        let stamps = files.iter().map(|file| FileStamp::from_path(file)).collect();
+        let stamps = files.iter().map(|file| FileTimestamp::from_path(file)).collect();
         let (first, failure) = match read() {
             Ok(first) => (first, None),
             Err(error) => match earlier(&error) {
@@ -124,9 +124,9 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         loop {
             let asked = tokio::select! {
                 _ = ticks.tick() => false,
-                () = next_hangup(&mut hangup) => true,
+                () = wait_for_sighup(&mut hangup) => true,
             };
-            let now = self.clone().read_stamps().await;
+            let now = self.clone().read_file_metadata().await;
             let has_changed = now != seen;
             if !has_changed && !asked && self.failure().is_none() {
                 continue;
@@ -142,19 +142,19 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
                     info!("reloaded {name}");
                     logged = None;
                 }
-                Err(why) => {
+                Err(reason) => {
                     let rounds = match &logged {
                         Some((before, rounds))
-                            if *before == why && !asked && *rounds < CHECKS_PER_REPEATED_LOG =>
+                            if *before == reason && !asked && *rounds < CHECKS_PER_REPEATED_LOG =>
                         {
                             rounds + 1
                         }
                         _ => {
-                            error!("failed to reload {name}; continuing with the previous one: {why}");
+                            error!("failed to reload {name}; continuing with the previous one: {reason}");
                             0
                         }
                     };
-                    logged = Some((why, rounds));
+                    logged = Some((reason, rounds));
                 }
             }
         }
@@ -165,8 +165,8 @@ impl<T: Send + Sync + 'static> Reloadable<T> {
         reloaded.unwrap_or_else(|_| Err("the reload panicked".to_owned()))
     }
 
-    async fn read_stamps(self: Arc<Reloadable<T>>) -> Vec<Option<FileStamp>> {
-        let stamps = move || self.files.iter().map(|file| FileStamp::from_path(file)).collect();
+    async fn read_file_metadata(self: Arc<Reloadable<T>>) -> Vec<Option<FileTimestamp>> {
+        let stamps = move || self.files.iter().map(|file| FileTimestamp::from_path(file)).collect();
         tokio::task::spawn_blocking(stamps).await.unwrap_or_default()
     }
 }
@@ -179,7 +179,7 @@ impl<T> fmt::Debug for Reloadable<T> {
     }
 }
 
-async fn next_hangup(hangup: &mut Option<HangupSignal>) {
+async fn wait_for_sighup(hangup: &mut Option<HangupSignal>) {
     match hangup {
         Some(hangup) => hangup.next().await,
         None => std::future::pending().await,
@@ -227,7 +227,7 @@ mod tests {
         let dir = tempfile::tempdir().expect("a folder");
         let [file, other] = ["one", "other"].map(|name| dir.path().join(name));
         std::fs::write(&file, "1").expect("a file");
-        let before = FileStamp::from_path(&file);
+        let before = FileTimestamp::from_path(&file);
         let modified = std::fs::metadata(&file)
             .and_then(|about| about.modified())
             .expect("a time");
@@ -235,7 +235,7 @@ mod tests {
         let replaced = std::fs::File::options().write(true).open(&other).expect("a file");
         replaced.set_modified(modified).expect("the same time");
         std::fs::rename(&other, &file).expect("the file is replaced");
-        assert_ne!(before, FileStamp::from_path(&file));
+        assert_ne!(before, FileTimestamp::from_path(&file));
     }
 
     #[tokio::test(start_paused = true)]

@@ -19,7 +19,7 @@ use rand::{RngExt as _, SeedableRng as _};
 use super::*;
 use domain::model::dns::Namespaces;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Instance, Origin, Owner, Registry, StampClock};
+use domain::naming::{Instance, Origin, Owner, Registry, TimestampClock};
 
 const CLIENT_IP: IpAddr = IpAddr::V4(Ipv4Addr::new(192, 0, 2, 1));
 
@@ -34,12 +34,12 @@ struct TestZone {
 impl TestZone {
     /// A zone with the service `s`, which has these instances.
     fn with_instances(hosts: impl IntoIterator<Item = (String, u16)>) -> TestZone {
-        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+        let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
         registry.enable_dns_names(&Namespaces::All);
         let service = ServiceKey::from_client(&NamespaceId::default(), "", "s");
         for (host, port) in hosts {
             let place = Endpoint::new(&host, port, "");
-            let done = registry.register(0, &Owner::Beats, &service, &place, Instance::default(), true);
+            let done = registry.register(0, &Owner::Heartbeats, &service, &place, Instance::default(), true);
             assert_eq!(done, Ok(()));
         }
         TestZone {
@@ -57,7 +57,7 @@ impl TestZone {
         )
     }
 
-    fn send(&mut self, message: &[u8], asker: IpAddr, is_udp: bool) -> Option<Message> {
+    fn send(&mut self, message: &[u8], requester: IpAddr, is_udp: bool) -> Option<Message> {
         let (budgets, now_ms) = (&mut self.budgets, self.now_ms);
         let transport = if is_udp {
             Transport::Udp { budgets, now_ms }
@@ -67,9 +67,12 @@ impl TestZone {
         let look_up = |name: &str| Lookup::Found(self.registry.dns_entry(name));
         let outcome = self
             .zone
-            .answer(message, asker, transport, &mut self.scratch, look_up);
-        assert_eq!(outcome == Outcome::Malformed, self.scratch.answer().is_empty());
-        (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.answer()).unwrap())
+            .answer(message, requester, transport, &mut self.scratch, look_up);
+        assert_eq!(
+            outcome == Outcome::Malformed,
+            self.scratch.last_response().is_empty()
+        );
+        (outcome != Outcome::Malformed).then(|| Message::from_vec(self.scratch.last_response()).unwrap())
     }
 
     fn query(&mut self, question: &Message, is_udp: bool) -> Message {
@@ -106,7 +109,7 @@ fn record_data_set(records: &[Record]) -> BTreeSet<String> {
 }
 
 #[test]
-fn each_name_kind_has_expected_records() {
+fn each_kind_of_dns_name_has_expected_records() {
     use RecordType::{A, AAAA, ANY, NS, SOA, SRV, TXT};
     let hosts = [
         ("10.0.0.7", 80),
@@ -238,7 +241,7 @@ fn large_responses_are_rate_limited_per_address() {
         57,
         "64,000 bytes, and 1,112 of each answer count"
     );
-    assert_eq!(site.scratch.answer().len(), large.to_vec().unwrap().len());
+    assert_eq!(site.scratch.last_response().len(), large.to_vec().unwrap().len());
     assert_eq!(site.query(&large, false).answers.len(), 100);
     assert!(
         !site
@@ -258,10 +261,10 @@ fn large_responses_are_rate_limited_per_address() {
 #[test]
 fn overload_limits_address_to_2000_queries_per_second() {
     let mut budgets = AddressRateLimits::default();
-    let mut admitted = |now_ms, asker: &str| {
-        let asker = asker.parse().unwrap();
+    let mut admitted = |now_ms, requester: &str| {
+        let requester = requester.parse().unwrap();
         (0..10_000)
-            .filter(|_| budgets.admit_query_under_overload(now_ms, asker))
+            .filter(|_| budgets.admit_query_under_overload(now_ms, requester))
             .count()
     };
     assert_eq!(
@@ -288,7 +291,8 @@ fn random_host(random: &mut StdRng) -> (String, u16) {
     (host, random.random())
 }
 
-/// Each SRV record with an address as its target has exactly one such address, and there are no others.
+/// Checks that the additional section has exactly one record for each SRV target that is an IP address, and
+/// no other records.
 fn check_additional_section(answer: &Message, seed: u64) {
     let targets = answer.answers.iter().filter_map(|record| match &record.data {
         RData::SRV(srv) => Some(srv.target.to_ascii()).filter(|name| name.ends_with(".addr.nacos.")),
@@ -326,7 +330,7 @@ fn every_response_fits_and_echoes_question() {
             let answer = site.query(&asked, is_udp);
             let bytes_max = if is_udp { offered.unwrap_or(512) } else { u16::MAX };
             assert!(
-                site.scratch.answer().len() <= usize::from(bytes_max),
+                site.scratch.last_response().len() <= usize::from(bytes_max),
                 "seed {seed}"
             );
             assert_eq!(

@@ -1,4 +1,4 @@
-//! A connection to one server of the directory, and the entries that it returns.
+//! A connection to one LDAP server, and the entries that it returns.
 
 use std::net::{IpAddr, Ipv6Addr};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use engine::settings::LdapUrl;
 /// Timeout for connecting to one LDAP server, including the TLS handshake.
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// Attributes with the stable ID of an entry. Active Directory uses the second one.
+/// Attributes with the stable ID of an entry. Active Directory uses `objectGUID`.
 pub(super) const ENTRY_UUID: &str = "entryUUID";
 pub(super) const OBJECT_GUID: &str = "objectGUID";
 
@@ -25,23 +25,24 @@ pub(super) const NO_ATTRIBUTES: &str = "1.1";
 pub(super) const ENTRY_NOT_FOUND_CODES: [u32; 4] = [10, 32, 34, 50];
 
 /// Result of an LDAP operation. The error describes why the server did not respond.
-pub(super) type Outcome<T> = Result<T, String>;
+pub(super) type LdapCallResult<T> = Result<T, String>;
 
-/// An open connection.
+/// An open connection to an LDAP server.
 pub(super) struct Connection {
     pub(super) ldap: Ldap,
     _driver: AbortOnDropHandle<()>,
 }
 
-/// An entry of the directory.
+/// An LDAP entry returned by a search.
 pub(super) struct Entry(pub(super) SearchEntry);
 
 impl Connection {
-    pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> Outcome<Connection> {
+    pub(super) async fn open(url: &LdapUrl, starttls: bool, tls: Option<&Tls>) -> LdapCallResult<Connection> {
         let host = url.host.trim_matches(['[', ']']);
         let (mut settings, mut named) = (LdapConnSettings::new().set_starttls(starttls), url.clone());
         match (tls, host.parse::<Ipv6Addr>()) {
-            // The library would treat the brackets as part of the server name. It does not connect to this host.
+            // The LDAP library would treat IPv6 brackets as part of the TLS server name, so it gets a
+            // placeholder host, to which it never connects.
             (Some(tls), Ok(address)) => {
                 "0.0.0.0".clone_into(&mut named.host);
                 settings = settings.set_config(tls.config_for_ip(IpAddr::V6(address)));
@@ -70,8 +71,8 @@ impl Connection {
         })
     }
 
-    /// True if there is an entry with this name, and it matches the filter.
-    pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> Outcome<bool> {
+    /// True if there is an LDAP entry with this DN, and it matches the filter.
+    pub(super) async fn entry_matches_filter(&mut self, dn: &str, filter: &str) -> LdapCallResult<bool> {
         let search = self.ldap.search(dn, Scope::Base, filter, vec![NO_ATTRIBUTES]);
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         match result.rc {
@@ -83,7 +84,7 @@ impl Connection {
 
     /// True if the server reports that there is no such entry. It may report the same for an entry that is not
     /// readable.
-    pub(super) async fn is_entry_missing(&mut self, dn: &str) -> Outcome<bool> {
+    pub(super) async fn is_entry_missing(&mut self, dn: &str) -> LdapCallResult<bool> {
         let search = self
             .ldap
             .search(dn, Scope::Base, "(objectClass=*)", vec![NO_ATTRIBUTES]);
@@ -130,7 +131,7 @@ pub(super) fn describe_error(error: LdapError) -> String {
     match error {
         // The error message would contain the request, and thus the password.
         LdapError::OpSend { .. } | LdapError::ResultRecv { .. } | LdapError::EndOfStream => {
-            "the server closed the connection".to_owned()
+            "the LDAP server closed the connection".to_owned()
         }
         error => with_causes(&error),
     }

@@ -13,11 +13,11 @@ use ldap3::adapters::{Adapter, EntriesOnly, PagedResults};
 use ldap3::{Scope, SearchEntry, dn_escape, ldap_escape};
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome, describe_error,
+    Connection, ENTRY_NOT_FOUND_CODES, Entry, LdapCallResult, NO_ATTRIBUTES, OBJECT_GUID, describe_error,
     describe_result,
 };
 use super::dn::{Dn, domain_components};
-use crate::SetUpError;
+use crate::SetupError;
 use engine::settings;
 
 pub(super) const MEMBER_OF: &str = "memberOf";
@@ -37,11 +37,11 @@ const SEARCH_PAGE_SIZE: i32 = 500;
 /// The Active Directory matching rule that follows nested groups.
 const MATCHING_RULE_IN_CHAIN: &str = "1.2.840.113556.1.4.1941";
 
-/// The groups configured in the settings.
+/// The LDAP groups that the settings map to roles.
 #[derive(Debug)]
-pub(super) struct Groups {
+pub(super) struct ConfiguredGroups {
     /// The groups, keyed by their configured name.
-    named: HashMap<Box<str>, Group>,
+    by_name: HashMap<Box<str>, Group>,
     base: Option<String>,
     filter: Option<String>,
     is_base_checked: AtomicBool,
@@ -56,10 +56,10 @@ struct Group {
     is_outside: bool,
 }
 
-impl Groups {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<Groups, SetUpError> {
+impl ConfiguredGroups {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<ConfiguredGroups, SetupError> {
         let parsed =
-            |text: &str| Dn::parse(text).ok_or_else(|| SetUpError(format!("{text} is not a valid DN")));
+            |text: &str| Dn::parse(text).ok_or_else(|| SetupError(format!("{text} is not a valid DN")));
         let base = settings.group_base.as_deref();
         let base = base.map(|text| parsed(text).map(|dn| (dn, text))).transpose()?;
         let named = settings.roles.groups().map(|(role, name)| {
@@ -75,8 +75,8 @@ impl Groups {
             }
             Ok((name.into(), Group { dn, text, is_outside }))
         });
-        Ok(Groups {
-            named: named.collect::<Result<_, SetUpError>>()?,
+        Ok(ConfiguredGroups {
+            by_name: named.collect::<Result<_, SetupError>>()?,
             base: settings.group_base.clone(),
             filter: settings.group_filter.clone(),
             is_base_checked: AtomicBool::new(false),
@@ -88,8 +88,8 @@ impl Groups {
         &self,
         connection: &mut Connection,
         entry: &Entry,
-    ) -> Outcome<HashSet<&str>> {
-        if self.named.is_empty() {
+    ) -> LdapCallResult<HashSet<&str>> {
+        if self.by_name.is_empty() {
             return Ok(HashSet::new());
         }
         let is_active_directory = entry.id_from_attribute(OBJECT_GUID).is_some();
@@ -100,7 +100,7 @@ impl Groups {
                     .await?
             }
             None if !is_active_directory => self.walk_nested_groups(connection, entry, None).await?,
-            None if exposes_member_of(entry) => self.query_active_directory_groups(connection, entry).await?,
+            None if has_member_of_attribute(entry) => self.query_active_directory_groups(connection, entry).await?,
             // The entry has no groups, or the service account may only read the members of groups.
             None => {
                 let domain = domain_components(&entry.0.dn);
@@ -108,23 +108,23 @@ impl Groups {
                 self.walk_nested_groups(connection, entry, Some(search)).await?
             }
         };
-        let found = self.named.iter().filter(|(_, group)| known.contains(&group.dn));
+        let found = self.by_name.iter().filter(|(_, group)| known.contains(&group.dn));
         let found: HashSet<&str> = found.map(|(name, _)| &**name).collect();
         if found.is_empty() {
-            self.check_base(connection).await?;
+            self.warn_if_base_missing(connection).await?;
         }
         Ok(found)
     }
 
-    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the entry.
+    /// Queries Active Directory for many groups at a time, and bisects each set that contains a group of the user.
     async fn query_active_directory_groups(
         &self,
         connection: &mut Connection,
         entry: &Entry,
-    ) -> Outcome<HashSet<Dn>> {
+    ) -> LdapCallResult<HashSet<Dn>> {
         let mut known = HashSet::new();
         insert_new_groups(&mut known, entry.string_values(MEMBER_OF));
-        let open = self.named.values().filter(|group| !known.contains(&group.dn));
+        let open = self.by_name.values().filter(|group| !known.contains(&group.dn));
         let open: Vec<&Group> = open.collect();
         let mut sets: Vec<&[&Group]> = open.chunks(GROUPS_PER_FILTER).collect();
         while let Some(set) = sets.pop() {
@@ -154,7 +154,7 @@ impl Groups {
         connection: &mut Connection,
         entry: &Entry,
         search: Option<(&str, &str)>,
-    ) -> Outcome<HashSet<Dn>> {
+    ) -> LdapCallResult<HashSet<Dn>> {
         let (mut known, mut next) = (HashSet::new(), vec![entry.0.dn.clone()]);
         for level in 0..=GROUP_NESTING_DEPTH_MAX {
             let found = match search {
@@ -163,7 +163,7 @@ impl Groups {
                         .await?
                 }
                 None if level == 0 => entry.string_values(MEMBER_OF),
-                None => parents(connection, &next).await?,
+                None => read_parent_groups(connection, &next).await?,
             };
             next = insert_new_groups(&mut known, found);
             if next.is_empty() || known.len() >= GROUPS_MAX {
@@ -179,32 +179,33 @@ impl Groups {
         Ok(known)
     }
 
-    /// The groups that have one of these entries as a member: those below the base, and configured ones elsewhere.
+    /// The groups that have one of these entries as a member: those below the base, and configured groups
+    /// outside it.
     async fn search_groups_by_member(
         &self,
         connection: &mut Connection,
         base: &str,
         filter: &str,
         members: &[String],
-    ) -> Outcome<Vec<String>> {
+    ) -> LdapCallResult<Vec<String>> {
         let mut groups = Vec::new();
         for members in members.chunks(GROUPS_PER_FILTER) {
             let each = members
                 .iter()
                 .map(|member| filter.replace("%s", &ldap_escape(&**member)));
             let any = format!("(|{})", each.collect::<String>());
-            for group in self.named.values() {
+            for group in self.by_name.values() {
                 if group.is_outside && connection.entry_matches_filter(&group.text, &any).await? {
                     groups.push(group.text.clone());
                 }
             }
-            groups.extend(search_entry_names(connection, base, &any).await?);
+            groups.extend(search_distinguished_names(connection, base, &any).await?);
         }
         Ok(groups)
     }
 
     /// Warns once if the group search base does not exist. Nothing else would explain why no user has a role.
-    async fn check_base(&self, connection: &mut Connection) -> Outcome<()> {
+    async fn warn_if_base_missing(&self, connection: &mut Connection) -> LdapCallResult<()> {
         if let Some(base) = &self.base
             && !self.is_base_checked.swap(true, Ordering::Relaxed)
             && connection.is_entry_missing(base).await?
@@ -218,8 +219,9 @@ impl Groups {
     }
 }
 
-/// Active Directory puts more than 1,500 values into an attribute such as `memberOf;range=0-1499`.
-fn exposes_member_of(entry: &Entry) -> bool {
+/// True if the entry has a `memberOf` attribute. Above 1,500 values, Active Directory names it like
+/// `memberOf;range=0-1499`.
+fn has_member_of_attribute(entry: &Entry) -> bool {
     let is_member_of = |name: &str| {
         name.split(';')
             .next()
@@ -233,7 +235,11 @@ fn exposes_member_of(entry: &Entry) -> bool {
 }
 
 /// The DNs of all matching entries, however many there are.
-async fn search_entry_names(connection: &mut Connection, base: &str, filter: &str) -> Outcome<Vec<String>> {
+async fn search_distinguished_names(
+    connection: &mut Connection,
+    base: &str,
+    filter: &str,
+) -> LdapCallResult<Vec<String>> {
     let attributes = vec![NO_ATTRIBUTES];
     let adapters: Vec<Box<dyn Adapter<'_, &str, Vec<&str>>>> = vec![
         Box::new(EntriesOnly::new()),
@@ -266,7 +272,7 @@ async fn search_entry_names(connection: &mut Connection, base: &str, filter: &st
 }
 
 /// The parent groups of these groups, read from their `memberOf` attribute.
-async fn parents(connection: &mut Connection, groups: &[String]) -> Outcome<Vec<String>> {
+async fn read_parent_groups(connection: &mut Connection, groups: &[String]) -> LdapCallResult<Vec<String>> {
     let mut parents = Vec::new();
     for group in groups {
         let search = connection

@@ -16,23 +16,24 @@ use tokio::time::{Instant, timeout_at};
 use tokio_util::task::AbortOnDropHandle;
 
 use super::connection::{
-    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, NO_ATTRIBUTES, OBJECT_GUID, Outcome,
+    Connection, ENTRY_NOT_FOUND_CODES, ENTRY_UUID, Entry, LdapCallResult, NO_ATTRIBUTES, OBJECT_GUID,
     describe_error, describe_result,
 };
-use super::groups::{Groups, MEMBER_OF};
-use crate::SetUpError;
+use super::groups::{ConfiguredGroups, MEMBER_OF};
+use crate::SetupError;
 use client::http::{Tls, TlsFiles, first_success};
 use domain::access::{Account, ExternalLogin, ExternalUser, LDAP};
 use engine::clock;
 use engine::settings::{self, LdapLogin, LdapUrl};
 
-/// Maximum number of concurrent queries. A directory is shared by an entire organisation.
+/// Maximum number of concurrent LDAP queries, since the LDAP server is shared by an entire organisation.
 const QUERIES_MAX: usize = 16;
 
 /// LDAP result codes for a server that cannot respond now, or not over this connection.
 const UNAVAILABLE_CODES: [u32; 8] = [1, 2, 3, 8, 13, 51, 52, 80];
 
-/// The subset of these codes that a single entry can cause, for example if another service checks its password.
+/// The subset of [`UNAVAILABLE_CODES`] that a single entry can cause, for example if another service checks
+/// its password.
 const PER_ENTRY_CODES: [u32; 2] = [1, 80];
 
 /// LDAP result codes for exceeding the size limit, and for an invalid attribute value.
@@ -42,15 +43,15 @@ const INVALID_VALUE: u32 = 21;
 /// Messages of Active Directory for a disabled and an expired account, and of 389 Directory Server for a disabled one.
 const DISABLED_ACCOUNT_MESSAGES: [&str; 3] = ["data 533", "data 701", "Account inactivated"];
 
-/// The directory's result for a user name and password.
+/// The LDAP server's result for a user name and password.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum LdapQueryResult {
     /// The credentials are valid for this account.
-    Proven(ExternalLogin),
+    Authenticated(ExternalLogin),
     /// The credentials are invalid.
     Refused,
-    /// The account that had this name is deleted or disabled.
-    Gone,
+    /// The account previously known under this user name is deleted or disabled.
+    AccountRemoved,
 }
 
 /// Reason why a query has no result.
@@ -58,10 +59,10 @@ pub(super) enum LdapQueryResult {
 pub(super) enum LdapQueryError {
     /// Too many queries are in progress.
     Busy,
-    /// The directory is unresponsive, or its response is invalid.
-    Silent(String),
+    /// The LDAP server is unresponsive, or its response is invalid.
+    Unavailable(String),
     /// The query failed for this user's entry, and may succeed for others.
-    ForThisUser(String),
+    UserSpecific(String),
 }
 
 /// Client for the LDAP directory.
@@ -69,33 +70,33 @@ pub(super) enum LdapQueryError {
 pub(super) struct LdapClient {
     settings: settings::Ldap,
     tls: Option<Tls>,
-    groups: Groups,
+    groups: ConfiguredGroups,
     permits: Arc<Semaphore>,
     /// The server that responded last, which is tried first.
-    first: AtomicUsize,
+    preferred_server: AtomicUsize,
 }
 
-/// A login to be verified by the servers.
+/// Credentials to be verified by the LDAP servers.
 struct LoginQuery {
     user: String,
     password: String,
     /// ID of the account that had this name at an earlier login.
     id: Option<String>,
-    /// Whether a server has reached the user's entry. A later failure may be specific to this entry.
+    /// Whether the LDAP query got as far as the user's entry. A later failure may be specific to this entry.
     has_reached_entry: AtomicBool,
 }
 
 impl LdapClient {
-    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetUpError> {
+    pub(super) fn new(settings: &settings::Ldap) -> Result<LdapClient, SetupError> {
         let uses_tls = settings.starttls || settings.urls.iter().any(|url| url.is_tls);
         let files = TlsFiles {
-            authorities: settings.authorities.clone(),
+            ca_file: settings.authorities.clone(),
             ..TlsFiles::default()
         };
         let tls = uses_tls.then(|| Tls::new(&files)).transpose();
         let filters = match &settings.login {
             LdapLogin::Search { filter, password, .. } => {
-                password.read().map_err(|error| SetUpError(error.to_string()))?;
+                password.read().map_err(|error| SetupError(error.to_string()))?;
                 [Some(filter), settings.group_filter.as_ref()]
             }
             LdapLogin::Direct { filter, .. } => [filter.as_ref(), settings.group_filter.as_ref()],
@@ -103,14 +104,14 @@ impl LdapClient {
         for filter in filters.into_iter().flatten() {
             let example = filter.replace("%s", "x");
             parse_filter(&example)
-                .map_err(|()| SetUpError(format!("{filter} is not a valid LDAP filter")))?;
+                .map_err(|()| SetupError(format!("{filter} is not a valid LDAP filter")))?;
         }
         Ok(LdapClient {
-            tls: tls.map_err(|error| SetUpError(error.to_string()))?,
-            groups: Groups::new(settings)?,
+            tls: tls.map_err(|error| SetupError(error.to_string()))?,
+            groups: ConfiguredGroups::new(settings)?,
             settings: settings.clone(),
             permits: Arc::new(Semaphore::new(QUERIES_MAX)),
-            first: AtomicUsize::new(0),
+            preferred_server: AtomicUsize::new(0),
         })
     }
 
@@ -138,42 +139,48 @@ impl LdapClient {
             let _permit = permit;
             here.query_servers(&asked, deadline).await
         }));
-        let answer = query
+        let response = query
             .await
             .unwrap_or_else(|_| Err("malformed response".to_owned()));
-        answer.map_err(|why| match question.has_reached_entry.load(Ordering::Relaxed) {
-            true => LdapQueryError::ForThisUser(why),
-            false => LdapQueryError::Silent(why),
-        })
+        response.map_err(
+            |reason| match question.has_reached_entry.load(Ordering::Relaxed) {
+                true => LdapQueryError::UserSpecific(reason),
+                false => LdapQueryError::Unavailable(reason),
+            },
+        )
     }
 
     /// Queries the servers in order. If one does not respond within its part of the timeout, the next one is queried in
     /// parallel.
-    async fn query_servers(&self, question: &LoginQuery, deadline: Instant) -> Outcome<LdapQueryResult> {
+    async fn query_servers(
+        &self,
+        question: &LoginQuery,
+        deadline: Instant,
+    ) -> LdapCallResult<LdapQueryResult> {
         let mut servers: Vec<_> = self.settings.urls.iter().enumerate().collect();
-        servers.rotate_left(self.first.load(Ordering::Relaxed));
+        servers.rotate_left(self.preferred_server.load(Ordering::Relaxed));
         let shares = u32::try_from(servers.len() + 1).unwrap_or(u32::MAX);
         let share = deadline.saturating_duration_since(clock::now()) / shares;
         let mut attempts = Vec::new();
         for (at, url) in servers {
             attempts.push(async move {
-                let answer = timeout_at(deadline, self.query_server(url, question)).await;
-                let answer = answer.unwrap_or_else(|_| Err("request timed out".to_owned()));
-                answer
-                    .map(|answer| (at, answer))
-                    .map_err(|why| format!("{url}: {why}"))
+                let response = timeout_at(deadline, self.query_server(url, question)).await;
+                let response = response.unwrap_or_else(|_| Err("request timed out".to_owned()));
+                response
+                    .map(|response| (at, response))
+                    .map_err(|reason| format!("{url}: {reason}"))
             });
         }
-        let (at, answer) = first_success(attempts, share).await.map_err(|mut failures| {
+        let (at, response) = first_success(attempts, share).await.map_err(|mut failures| {
             // Each distinct message is logged, so the order of the failures must not depend on timing.
             failures.sort_unstable();
             failures.join("; ")
         })?;
-        self.first.store(at, Ordering::Relaxed);
-        Ok(answer)
+        self.preferred_server.store(at, Ordering::Relaxed);
+        Ok(response)
     }
 
-    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> Outcome<LdapQueryResult> {
+    async fn query_server(&self, url: &LdapUrl, question: &LoginQuery) -> LdapCallResult<LdapQueryResult> {
         let mut connection = Connection::open(url, self.settings.starttls, self.tls.as_ref()).await?;
         match &self.settings.login {
             LdapLogin::Search { filter, .. } => self.search_and_bind(&mut connection, filter, question).await,
@@ -189,13 +196,13 @@ impl LdapClient {
         connection: &mut Connection,
         filter: &str,
         question: &LoginQuery,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         self.bind_service_account(connection).await?;
         let (named, attributes) = (
             filter.replace("%s", &ldap_escape(&*question.user)),
             name_attributes(filter),
         );
-        let found = find(
+        let found = find_user_entry(
             connection,
             &self.settings.user_base,
             Scope::Subtree,
@@ -208,11 +215,11 @@ impl LdapClient {
                 .await;
         };
         question.has_reached_entry.store(true, Ordering::Relaxed);
-        if let Some(refusal) = bind(connection, &entry.0.dn, question).await? {
-            // The name may belong to another account by now.
+        if let Some(rejection) = bind(connection, &entry.0.dn, question).await? {
+            // The user name may have been reassigned to another account since the last login.
             let is_known = entry.id() == question.id;
             return Ok(if is_known {
-                refusal
+                rejection
             } else {
                 LdapQueryResult::Refused
             });
@@ -228,10 +235,10 @@ impl LdapClient {
         patterns: &[String],
         filter: Option<&str>,
         question: &LoginQuery,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         let filter = filter.unwrap_or("(objectClass=*)");
         let filter = filter.replace("%s", &ldap_escape(&*question.user));
-        let mut refused = LdapQueryResult::Refused;
+        let mut rejected = LdapQueryResult::Refused;
         for pattern in patterns {
             let (dn, attributes) = (
                 pattern.replace("%s", &dn_escape(&*question.user)),
@@ -240,13 +247,14 @@ impl LdapClient {
             match bind(connection, &dn, question).await? {
                 Some(LdapQueryResult::Refused) => continue,
                 Some(gone) => {
-                    refused = gone;
+                    rejected = gone;
                     continue;
                 }
                 None => {}
             }
-            // Only the entry that was bound counts. Below a base, another entry could have the same name.
-            if let Some(entry) = find(connection, &dn, Scope::Base, &filter, &attributes).await? {
+            // Read only the entry whose DN was used in the bind. A subtree search could find another entry with the
+            // same name.
+            if let Some(entry) = find_user_entry(connection, &dn, Scope::Base, &filter, &attributes).await? {
                 let groups = self.groups.groups_for_entry(connection, &entry).await?;
                 return Ok(self.build_login(&entry, &attributes, &groups));
             }
@@ -255,16 +263,17 @@ impl LdapClient {
                  permission to read it"
             );
         }
-        Ok(refused)
+        Ok(rejected)
     }
 
-    /// The result for a name without an entry. Its account may only have been renamed, so it is looked up by ID.
+    /// The result for a user name without an LDAP entry. Its account may only have been renamed, so it is looked up
+    /// by ID.
     async fn resolve_unknown_user(
         &self,
         connection: &mut Connection,
         filter: &str,
         id: Option<&str>,
-    ) -> Outcome<LdapQueryResult> {
+    ) -> LdapCallResult<LdapQueryResult> {
         let Some(id) = id else {
             return Ok(LdapQueryResult::Refused);
         };
@@ -287,13 +296,13 @@ impl LdapClient {
         );
         let ldap3::SearchResult(entries, result) = search.await.map_err(describe_error)?;
         Ok(match result.rc == 0 && entries.is_empty() {
-            true => LdapQueryResult::Gone,
+            true => LdapQueryResult::AccountRemoved,
             false => LdapQueryResult::Refused,
         })
     }
 
     /// Binds with the service account. Without one, the connection stays bound as the user.
-    async fn bind_service_account(&self, connection: &mut Connection) -> Outcome<()> {
+    async fn bind_service_account(&self, connection: &mut Connection) -> LdapCallResult<()> {
         let LdapLogin::Search { dn, password, .. } = &self.settings.login else {
             return Ok(());
         };
@@ -339,34 +348,34 @@ impl LdapClient {
             .settings
             .roles
             .roles_for_member(|group| groups.contains(group));
-        LdapQueryResult::Proven(ExternalLogin {
+        LdapQueryResult::Authenticated(ExternalLogin {
             user: user.to_lowercase().into(),
-            company: ExternalUser {
+            external: ExternalUser {
                 account: Account {
                     source: LDAP.into(),
                     id: id.into(),
                     name: truncate_name(&shown).into(),
                 },
                 roles: roles.into_iter().map(Arc::from).collect(),
-                lacks_groups: false,
+                groups_missing: false,
                 login_ms: clock::wall_ms(),
-                has_left: false,
+                is_deactivated: false,
             },
         })
     }
 }
 
 /// Finds the single matching entry, with the attributes that may contain its name.
-async fn find(
+async fn find_user_entry(
     connection: &mut Connection,
     base: &str,
     scope: Scope,
     filter: &str,
     names: &[&str],
-) -> Outcome<Option<Entry>> {
+) -> LdapCallResult<Option<Entry>> {
     let attributes = [names, &["cn", "displayName", ENTRY_UUID, OBJECT_GUID, MEMBER_OF]].concat();
     let ldap = &mut connection.ldap;
-    // Two are enough to know that there are several.
+    // A limit of two entries is enough to detect an ambiguous match.
     ldap.with_search_options(SearchOptions::new().sizelimit(2));
     let found = ldap
         .search(base, scope, filter, attributes)
@@ -381,7 +390,7 @@ async fn find(
         0 => Ok(entries.pop().map(|entry| Entry(SearchEntry::construct(entry)))),
         INVALID_VALUE => Ok(None),
         code if !ENTRY_NOT_FOUND_CODES.contains(&code) => Err(describe_result(&result)),
-        // Some directories also respond this way for an unknown name.
+        // Some directories also return a "not found" code for an unknown name.
         _ if scope == Scope::Subtree && connection.is_entry_missing(base).await? => Err(format!(
             "RNACOS_LDAP_USER_BASE_DN is {base}, but that entry does not exist or is not visible to \
              RNACOS_LDAP_BIND_DN ({})",
@@ -414,7 +423,7 @@ async fn bind(
     connection: &mut Connection,
     dn: &str,
     question: &LoginQuery,
-) -> Outcome<Option<LdapQueryResult>> {
+) -> LdapCallResult<Option<LdapQueryResult>> {
     let bound = connection
         .ldap
         .simple_bind(dn, &question.password)
@@ -430,7 +439,7 @@ async fn bind(
             .iter()
             .any(|text| bound.text.contains(text)) =>
         {
-            Ok(Some(LdapQueryResult::Gone))
+            Ok(Some(LdapQueryResult::AccountRemoved))
         }
         _ => Ok(Some(LdapQueryResult::Refused)),
     }

@@ -1,4 +1,4 @@
-//! Deduplicates identical queries: the first one queries the directory, and the others find its result in the cache.
+//! Deduplicates identical LDAP queries: the first one queries the server, and the others find its result in the cache.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -13,7 +13,7 @@ type Lock = Arc<tokio::sync::Mutex<()>>;
 #[derive(Debug, Default)]
 pub(super) struct SingleFlight(Mutex<HashMap<CacheKey, Lock>>);
 
-/// A login that waits for the lock of its query.
+/// A login that waits for an identical LDAP query to finish.
 pub(super) struct Waiter<'t> {
     all: &'t SingleFlight,
     key: CacheKey,
@@ -42,7 +42,7 @@ impl Waiter<'_> {
 impl Drop for Waiter<'_> {
     fn drop(&mut self) {
         let mut locks = self.all.0.lock().unwrap_or_else(PoisonError::into_inner);
-        // One reference is in the map, and the other is this one.
+        // This is the last waiter if only the map holds another reference to the lock.
         if Arc::strong_count(&self.lock) == 2 {
             locks.remove(&self.key);
         }

@@ -2,50 +2,50 @@
 
 use client::{ClientError, is_cipher_data_id};
 
-use super::{Kind, Reader};
+use super::{ServerReader, SourceProduct};
 use crate::item::{self, Config, GrayVersionItem, Item, Name, Rule, SkippedItem, SourceEvent};
 use crate::notice::Topic;
-use crate::skipped;
+use crate::skipped_data;
 use crate::source::Result;
 
 /// Number of attempts to read an encrypted config that is being changed.
 const ENCRYPTED_READ_ATTEMPTS: u32 = 3;
 
-impl Reader<'_> {
-    pub(super) async fn configs(&mut self, namespace: &str) -> Result<()> {
+impl ServerReader<'_> {
+    pub(super) async fn read_configs(&mut self, namespace: &str) -> Result<()> {
         let mut variants = 0;
         for listed in self.client.configs(namespace, "", "").await? {
             let name = Name::new(namespace, &listed.group, &listed.data_id);
-            variants += self.config(name).await?;
+            variants += self.read_config(name).await?;
         }
         if !self.is_rnacos {
             return Ok(());
         }
-        let id = item::default_as_public(namespace);
-        let counts = skipped::namespace_counts(self.client, id).await?;
+        let id = item::namespace_or_public(namespace);
+        let counts = skipped_data::namespace_counts(self.client, id).await?;
         let all = counts.and_then(|counts| counts.get("variant").copied());
         match all.unwrap_or(0).saturating_sub(variants) {
             0 => Ok(()),
             count => {
-                let what = format!("variants of {id} without a formal config ({count})");
-                self.emit(SkippedItem::skip_event(what, "not listed by the source's API"))
+                let what = format!("gray versions in {id} without a stable version ({count})");
+                self.emit(SkippedItem::skip_event(what, "these gray versions are not listed by the source's API"))
                     .await
             }
         }
     }
 
     /// Emits a config and its gray versions. Returns the number of gray versions.
-    async fn config(&mut self, name: Name) -> Result<usize> {
+    async fn read_config(&mut self, name: Name) -> Result<usize> {
         let (config, was_decrypted) = match self.read_stored_config(&name).await {
             Ok(Some(read)) => read,
             // The config was deleted after it was listed.
             Ok(None) => return Ok(0),
             // Nacos lists configs whose names it rejects on read, such as names with spaces.
-            Err(ClientError::Refused(why) | ClientError::Conflict(why)) => {
+            Err(ClientError::Refused(reason) | ClientError::Conflict(reason)) => {
                 if is_cipher_data_id(&name.name) {
                     self.emit_notice(Topic::LeftEncrypted, &name).await?;
                 }
-                self.emit(SkippedItem::failure_event(format!("config {name}"), why))
+                self.emit(SkippedItem::failure_event(format!("config {name}"), reason))
                     .await?;
                 return Ok(0);
             }
@@ -75,7 +75,7 @@ impl Reader<'_> {
                     self.emit_notice(Topic::LeftEncrypted, &what).await?;
                     self.emit(SkippedItem::failure_event(
                         what,
-                        "Nacos returns it only in decrypted form",
+                        "Nacos returns this gray version only in decrypted form",
                     ))
                     .await?;
                     continue;
@@ -83,38 +83,42 @@ impl Reader<'_> {
                 self.emit_notice(Topic::Decrypted, &what).await?;
                 it.config.attributes.encrypted_data_key = Some(String::new());
             }
-            self.emit(gray_version_event(name.clone(), it)).await?;
+            self.emit(convert_gray_version(name.clone(), it)).await?;
         }
         Ok(count)
     }
 
     /// The gray versions of a config; `None` if the server does not expose them.
     async fn read_gray_versions(&mut self, name: &Name) -> Result<Option<Vec<client::RemoteGrayVersion>>> {
-        if self.kind == Kind::RNacos {
+        if self.kind == SourceProduct::RNacos {
             return Ok(None);
         }
         match self.client.list_gray_versions(name.key()).await {
-            Err(ClientError::Refused(why)) => {
-                self.emit(SkippedItem::failure_event(format!("variant beta of {name}"), why))
-                    .await?;
+            Err(ClientError::Refused(reason)) => {
+                self.emit(SkippedItem::failure_event(
+                    format!("variant beta of {name}"),
+                    reason,
+                ))
+                .await?;
                 Ok(None)
             }
             read => Ok(Some(read?)),
         }
     }
 
-    /// Returns a config in the requested form, and whether the server decrypts it for operators.
+    /// Reads a config as ciphertext or, if requested, as plaintext. Also returns whether the server's admin
+    /// API decrypts it.
     async fn read_stored_config(&mut self, name: &Name) -> client::Result<Option<(client::Config, bool)>> {
         let mut attempt = 1;
         loop {
-            let Some(config) = self.client.config(name.key()).await? else {
+            let Some(config) = self.client.get_config(name.key()).await? else {
                 return Ok(None);
             };
             let was_decrypted = config.is_decrypted;
             if self.decrypts {
                 return Ok(Some((config, was_decrypted)));
             }
-            match self.client.with_ciphertext(name.key(), config).await {
+            match self.client.fetch_stored_form(name.key(), config).await {
                 Err(ClientError::Conflict(_)) if attempt < ENCRYPTED_READ_ATTEMPTS => attempt += 1,
                 read => return Ok(Some((read?, was_decrypted))),
             }
@@ -122,7 +126,7 @@ impl Reader<'_> {
     }
 }
 
-fn gray_version_event(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
+fn convert_gray_version(name: Name, it: client::RemoteGrayVersion) -> SourceEvent {
     let rule = match serde_json::from_value::<Rule>(it.rule) {
         Ok(rule) => rule,
         Err(error) => {

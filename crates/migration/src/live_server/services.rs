@@ -6,18 +6,18 @@ use client::{ClientError, Instance, ServiceSettings};
 use domain::model::address;
 use serde_json::Value;
 
-use super::{Kind, Reader};
+use super::{ServerReader, SourceProduct};
 use crate::item::{self, Item, Name, Service, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::{Result, SourceError};
 
-impl Reader<'_> {
-    pub(super) async fn services(&mut self, namespace: &str) -> Result<()> {
+impl ServerReader<'_> {
+    pub(super) async fn read_services(&mut self, namespace: &str) -> Result<()> {
         for service in self.client.services(namespace, "").await? {
             let name = Name::new(namespace, &service.group, &service.name);
-            match self.service(&name).await {
-                Err(SourceError::Client(ClientError::Refused(why))) => {
-                    self.emit(SkippedItem::failure_event(format!("service {name}"), why))
+            match self.read_service(&name).await {
+                Err(SourceError::Client(ClientError::Refused(reason))) => {
+                    self.emit(SkippedItem::failure_event(format!("service {name}"), reason))
                         .await?;
                 }
                 // The service was removed after it was listed.
@@ -28,10 +28,10 @@ impl Reader<'_> {
         Ok(())
     }
 
-    async fn service(&mut self, name: &Name) -> Result<()> {
+    async fn read_service(&mut self, name: &Name) -> Result<()> {
         let instances = self.client.instances(name.key()).await?;
         let (persistent, others): (Vec<_>, Vec<_>) = instances.iter().partition(|it| it.ephemeral == "false");
-        if self.kind == Kind::Nacos {
+        if self.kind == SourceProduct::Nacos {
             let mut set = self
                 .client
                 .service_settings(name.key())
@@ -40,7 +40,7 @@ impl Reader<'_> {
             let mut topics = if self.is_rnacos {
                 BTreeSet::new()
             } else {
-                notice_topics(&set, &persistent)
+                compatibility_notices(&set, &persistent)
             };
             if !persistent.is_empty() && !others.is_empty() {
                 topics.insert(Topic::MixedServices);
@@ -61,7 +61,7 @@ impl Reader<'_> {
         for it in persistent {
             let first = clusters.entry((&it.ip, &it.port)).or_insert(&it.cluster);
             if **first == it.cluster {
-                self.emit(persistent_instance(name, it)).await?;
+                self.emit(convert_persistent_instance(name, it)).await?;
             } else {
                 let what = format!(
                     "instance {} of {name} in {}",
@@ -79,8 +79,8 @@ impl Reader<'_> {
     }
 }
 
-/// Notice topics for Nacos features that the service uses and rnacos may not provide.
-fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
+/// Migration warnings for Nacos features that the service uses and rnacos may not provide.
+fn compatibility_notices(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<Topic> {
     let mut topics = BTreeSet::new();
     for instance in persistent {
         let cluster = set.clusters.get(&instance.cluster).cloned().unwrap_or_default();
@@ -97,7 +97,7 @@ fn notice_topics(set: &ServiceSettings, persistent: &[&Instance]) -> BTreeSet<To
     topics
 }
 
-fn persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
+fn convert_persistent_instance(name: &Name, it: &Instance) -> SourceEvent {
     let numbers = it.port.parse().ok().zip(it.weight.parse().ok());
     let Some((port, weight)) = numbers else {
         return SkippedItem::skip_event(

@@ -1,4 +1,4 @@
-//! Configs with their history.
+//! Reads configs and their history from a Nacos MySQL database.
 //!
 //! Nacos indexes the history only by Data ID. With Spring Cloud, thousands of configs in different groups share a Data
 //! ID, and a query for some of them would scan the changes of all. The names of all changes are therefore read once,
@@ -9,48 +9,49 @@ use std::collections::BTreeMap;
 use mysql_async::Row;
 use mysql_async::prelude::Queryable as _;
 
-use super::rows::{attributes, content, parse_past_change, string_column};
-use super::{Reader, mysql_error, name_from_row};
+use super::rows::{config_attributes, config_content, parse_past_change, string_column};
+use super::{DatabaseReader, mysql_error, name_from_row};
 use crate::item::{Config, HISTORY_BYTES_MAX, Item, Name, PastChange, SkippedItem, SourceEvent};
 use crate::notice::Topic;
 use crate::source::Result;
 
-/// How far in the future a change may be without producing a notice, in milliseconds. Clocks differ, and Nacos keeps
-/// running during the import.
+/// How far in the future a history timestamp may be without causing a time zone warning, in milliseconds.
+/// Clocks differ, and Nacos keeps running during the import.
 const CLOCK_SKEW_MS: i64 = 10 * 60_000;
 /// Maximum number of configs that are read at a time.
 const CONFIGS_PER_QUERY: usize = 500;
 /// Total content size at which a read batch is full, in bytes.
 const BYTES_PER_QUERY: usize = 16 << 20;
-/// Maximum number of changes in a query.
+/// Maximum number of history rows read with one query.
 const CHANGES_PER_QUERY: usize = 5_000;
-/// Maximum number of changes of a config that are read.
+/// Maximum number of history rows read per config.
 const CHANGES_MAX: usize = 1_000;
 
 const CONFIG_LIST_QUERY: &str =
     "SELECT id, data_id, group_id, tenant_id, LENGTH(content) AS bytes FROM config_info";
-/// Newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for each config.
+/// Lists the history rows, newest first. Excludes the pseudo-change that the migration to Nacos 3 wrote for
+/// each config.
 const HISTORY_LIST_QUERY: &str = "SELECT nid, data_id, group_id, tenant_id FROM his_config_info \
      WHERE IFNULL(src_user, '') <> 'nacos_namespace_migrate' ORDER BY nid DESC";
 
-/// Row IDs of a config and its changes.
+/// Row IDs of a config and of its history rows.
 #[derive(Clone, Debug, Default)]
 struct ConfigRows {
     id: u64,
-    /// Size of the content.
+    /// Size of the config's content, in bytes.
     bytes: usize,
     /// Whether the row's namespace is `public`. Nacos 3 stores configs of the default namespace twice, also under an
     /// empty ID.
     is_public: bool,
-    /// IDs of the changes, newest first.
+    /// IDs of the config's history rows, newest first.
     changes: Vec<u64>,
-    /// Number of older changes.
+    /// Number of older history rows that are not imported.
     dropped: usize,
 }
 
-impl Reader<'_> {
-    pub(super) async fn configs(&mut self) -> Result<()> {
-        let tags = self.tags().await?;
+impl DatabaseReader<'_> {
+    pub(super) async fn read_configs(&mut self) -> Result<()> {
+        let tags = self.read_tags().await?;
         let mut places: Vec<_> = self.locate_configs().await?.into_iter().collect();
         places.sort_unstable_by_key(|(_, place)| place.id);
         let mut page = BTreeMap::new();
@@ -66,9 +67,9 @@ impl Reader<'_> {
         self.read_config_page(page, &tags).await
     }
 
-    async fn tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
+    async fn read_tags(&mut self) -> Result<BTreeMap<Name, Vec<String>>> {
         let mut tags: BTreeMap<Name, Vec<String>> = BTreeMap::new();
-        for row in self.table("config_tags_relation").await?.unwrap_or_default() {
+        for row in self.read_table("config_tags_relation").await?.unwrap_or_default() {
             let tags = tags.entry(name_from_row(&row)).or_default();
             let tag = string_column(&row, "tag_name");
             // Tags in the default namespace are also stored twice.
@@ -128,21 +129,21 @@ impl Reader<'_> {
             "SELECT * FROM config_info WHERE id IN ({}) ORDER BY id",
             join_ids(&ids)
         );
-        let rows = self.rows(query).await?;
+        let rows = self.query_rows(query).await?;
         let sizes = self.read_change_sizes(&places).await?;
         let (mut waiting, mut wanted, mut bytes) = (Vec::new(), Vec::new(), 0);
         for row in rows {
             let name = name_from_row(&row);
-            let content = match content(&row) {
+            let content = match config_content(&row) {
                 Ok(content) => content,
-                Err(why) => {
-                    self.emit(SkippedItem::failure_event(format!("config {name}"), why))
+                Err(reason) => {
+                    self.emit(SkippedItem::failure_event(format!("config {name}"), reason))
                         .await?;
                     continue;
                 }
             };
             let mut place = places.remove(&name).unwrap_or_default();
-            let size = place.keep_newest(&sizes);
+            let size = place.keep_newest_changes(&sizes);
             if place.dropped > 0 {
                 let what = format!("oldest versions of {name} ({})", place.dropped);
                 self.emit(SkippedItem::skip_event(what, "the config's history is too large"))
@@ -154,7 +155,7 @@ impl Reader<'_> {
             }
             bytes += size;
             wanted.append(&mut place.changes);
-            let mut attributes = attributes(&row);
+            let mut attributes = config_attributes(&row);
             attributes.tags = tags.get(&name).map(|tags| tags.join(",")).unwrap_or_default();
             waiting.push(Config {
                 content,
@@ -166,14 +167,14 @@ impl Reader<'_> {
         self.emit_with_history(&mut waiting, &mut wanted).await
     }
 
-    async fn rows(&mut self, query: String) -> Result<Vec<Row>> {
+    async fn query_rows(&mut self, query: String) -> Result<Vec<Row>> {
         self.connection
             .query(query)
             .await
             .map_err(|error| mysql_error(&error))
     }
 
-    /// The content sizes of all changes, by ID.
+    /// The content sizes of the history rows, by row ID.
     async fn read_change_sizes(
         &mut self,
         places: &BTreeMap<Name, ConfigRows>,
@@ -188,7 +189,7 @@ impl Reader<'_> {
             let ids = join_ids(part);
             let query =
                 format!("SELECT nid, LENGTH(content) AS bytes FROM his_config_info WHERE nid IN ({ids})");
-            let rows = self.rows(query).await?;
+            let rows = self.query_rows(query).await?;
             sizes.extend(
                 rows.iter()
                     .map(|row| (number_column(row, "nid"), number_column(row, "bytes") as usize)),
@@ -197,10 +198,10 @@ impl Reader<'_> {
         Ok(sizes)
     }
 
-    /// Emits the pending configs with the selected changes.
+    /// Emits the pending configs with their selected history rows.
     async fn emit_with_history(&mut self, waiting: &mut Vec<Config>, wanted: &mut Vec<u64>) -> Result<()> {
         let mut changes: BTreeMap<Name, Vec<PastChange>> = BTreeMap::new();
-        // Oldest first.
+        // Sorting by ID puts the oldest change first.
         wanted.sort_unstable();
         for part in wanted.chunks(CHANGES_PER_QUERY) {
             let query = format!(
@@ -208,7 +209,7 @@ impl Reader<'_> {
                  WHERE nid IN ({}) ORDER BY nid",
                 join_ids(part)
             );
-            for row in self.rows(query).await? {
+            for row in self.query_rows(query).await? {
                 changes
                     .entry(name_from_row(&row))
                     .or_default()
@@ -242,8 +243,9 @@ impl Reader<'_> {
 }
 
 impl ConfigRows {
-    /// Drops the oldest changes that exceed the limits of a config. Returns the size of the remaining ones.
-    fn keep_newest(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
+    /// Drops the oldest history rows that exceed the per-config limits. Returns the size of the remaining
+    /// ones.
+    fn keep_newest_changes(&mut self, sizes: &BTreeMap<u64, usize>) -> usize {
         let mut kept_bytes = 0;
         let fits = self.changes.iter().take_while(|id| {
             let bytes = kept_bytes + sizes.get(id).copied().unwrap_or_default();

@@ -1,4 +1,4 @@
-//! Rows of Nacos' tables.
+//! Parses rows of the Nacos database tables.
 
 use mysql_async::Row;
 
@@ -11,8 +11,8 @@ pub(super) fn string_column(row: &Row, column: &str) -> String {
     value.and_then(Result::ok).flatten().unwrap_or_default()
 }
 
-/// The content of a config.
-pub(super) fn content(row: &Row) -> Result<String, String> {
+/// Reads the `content` column of a config row.
+pub(super) fn config_content(row: &Row) -> Result<String, String> {
     match row.get_opt("content") {
         Some(Ok(content)) => Ok(content),
         Some(Err(_)) => Err("the content is not valid UTF-8".to_owned()),
@@ -34,8 +34,8 @@ pub(super) fn is_enabled(row: &Row) -> bool {
     )
 }
 
-/// The attributes except the tags, which have their own table.
-pub(super) fn attributes(row: &Row) -> Attributes {
+/// Reads a config's attributes, except the tags, which have their own table.
+pub(super) fn config_attributes(row: &Row) -> Attributes {
     Attributes {
         kind: string_column(row, "type"),
         description: string_column(row, "c_desc"),
@@ -48,7 +48,7 @@ pub(super) fn attributes(row: &Row) -> Attributes {
     }
 }
 
-/// A change to the stable version; `None` if it concerns a gray version or is not UTF-8.
+/// Parses a config history row; `None` if it concerns a gray version or is not UTF-8.
 pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
     let operation = match string_column(row, "op_type").trim() {
         "I" => Operation::Insert,
@@ -61,8 +61,8 @@ pub(super) fn parse_past_change(row: &Row) -> Option<PastChange> {
     }
     Some(PastChange {
         operation,
-        content: content(row).ok()?,
-        attributes: attributes(row),
+        content: config_content(row).ok()?,
+        attributes: config_attributes(row),
         at_ms: row
             .get_opt::<Option<i64>, _>("at_ms")
             .and_then(Result::ok)

@@ -12,37 +12,38 @@ use crate::source::{ItemCallback, Result};
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
 
-/// Users, and the namespaces from which a user may be excluded.
+/// The r-nacos users, and the known namespaces against which their deny lists are resolved.
 #[derive(Debug, Default)]
 pub(super) struct Accounts {
     pub(super) users: Vec<User>,
     pub(super) namespaces: Vec<String>,
-    /// Whether the source omits which namespaces a user may access. Some users may be meant to access only a few.
-    pub(super) lacks_scopes: bool,
+    /// Whether the imported file omits which namespaces a user may access, so access to all must not be
+    /// assumed.
+    pub(super) scopes_missing: bool,
 }
 
-/// The namespaces of a user.
-enum Scope {
+/// The namespaces that a user may access.
+enum NamespaceScope {
     All,
     /// Namespace IDs as displayed to users.
     Some(BTreeSet<String>),
 }
 
 impl Accounts {
-    pub(super) fn finish(self, each: ItemCallback<'_>) -> Result<()> {
+    pub(super) fn emit_accounts(self, each: ItemCallback<'_>) -> Result<()> {
         let mut granted = BTreeSet::new();
         for user in &self.users {
             let what = || format!("user {}", user.name);
             let hash = user.password_hash.as_deref().filter(|hash| !hash.is_empty());
             let Some(hash) = hash.filter(|_| user.is_enabled) else {
-                let why = match (user.is_enabled, &user.source) {
+                let reason = match (user.is_enabled, &user.source) {
                     (false, _) => "the user is disabled",
                     (true, Some(source)) if !source.is_empty() => {
                         "external account: the password is managed by another system"
                     }
                     (true, _) => "the password hash is missing",
                 };
-                each(SkippedItem::skip_event(what(), why))?;
+                each(SkippedItem::skip_event(what(), reason))?;
                 continue;
             };
             each(SourceEvent::Item(Item::User(item::User {
@@ -51,10 +52,10 @@ impl Accounts {
             })))?;
             let (role, permissions) = match self.role_and_permissions(user) {
                 Ok(found) => found,
-                Err(why) => {
+                Err(reason) => {
                     each(SkippedItem::skip_event(
                         format!("permissions of {}", user.name),
-                        why,
+                        reason,
                     ))?;
                     continue;
                 }
@@ -88,7 +89,7 @@ impl Accounts {
         } else {
             return Err("unknown role");
         };
-        if self.lacks_scopes {
+        if self.scopes_missing {
             return Err(
                 "the file does not specify which namespaces the user can access; assign a role to the user",
             );
@@ -99,11 +100,11 @@ impl Accounts {
             action: action.to_owned(),
         };
         match self.namespace_scope(user) {
-            Scope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
-            Scope::Some(namespaces) if namespaces.is_empty() => {
+            NamespaceScope::All => Ok((shared.to_owned(), vec![permission(shared, "*")])),
+            NamespaceScope::Some(namespaces) if namespaces.is_empty() => {
                 Err("the user has no access to any namespace")
             }
-            Scope::Some(namespaces) => {
+            NamespaceScope::Some(namespaces) => {
                 let role = format!("{shared}-{}", user.name);
                 let permissions = namespaces.iter().map(|id| permission(&role, id)).collect();
                 Ok((role, permissions))
@@ -111,29 +112,29 @@ impl Accounts {
         }
     }
 
-    fn namespace_scope(&self, user: &User) -> Scope {
+    fn namespace_scope(&self, user: &User) -> NamespaceScope {
         let flags = user.flags.unwrap_or_default();
         let ids = |list: &[String]| -> BTreeSet<String> {
             let ids = list
                 .iter()
-                .map(|id| item::default_as_public(item::default_as_empty(id)));
+                .map(|id| item::namespace_or_public(item::namespace_or_empty(id)));
             ids.map(str::to_owned).collect()
         };
         if flags & NAMESPACE_LISTS_ENABLED == 0 {
-            return Scope::All;
+            return NamespaceScope::All;
         }
         if flags & ALL_NAMESPACES_DENIED != 0 {
-            return Scope::Some(BTreeSet::new());
+            return NamespaceScope::Some(BTreeSet::new());
         }
         let denied = ids(&user.denied);
         if flags & ALL_NAMESPACES_ALLOWED == 0 {
-            return Scope::Some(ids(&user.allowed).difference(&denied).cloned().collect());
+            return NamespaceScope::Some(ids(&user.allowed).difference(&denied).cloned().collect());
         }
         if denied.is_empty() {
-            return Scope::All;
+            return NamespaceScope::All;
         }
         let mut all = ids(&self.namespaces);
         all.insert("public".to_owned());
-        Scope::Some(all.difference(&denied).cloned().collect())
+        NamespaceScope::Some(all.difference(&denied).cloned().collect())
     }
 }

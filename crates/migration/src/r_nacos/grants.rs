@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::messages::{ALL_NAMESPACES_ALLOWED, NAMESPACE_LISTS_ENABLED};
-use crate::item::{Permission, Role, User, default_as_empty};
+use crate::item::{Permission, Role, User, namespace_or_empty};
 
 /// Name of the administrator role.
 const ADMINISTRATOR: &str = "ROLE_ADMIN";
@@ -23,14 +23,14 @@ pub(super) struct Grants {
 }
 
 impl Grants {
-    /// Whether the user has roles that become one of the fixed roles of r-nacos.
-    pub(super) fn has_own_roles(&self, user: &str) -> bool {
+    /// Whether the user has non-administrator roles, which must be mapped to a built-in r-nacos role.
+    pub(super) fn has_non_admin_roles(&self, user: &str) -> bool {
         self.roles
             .iter()
             .any(|role| role.user == user && role.role != ADMINISTRATOR)
     }
 
-    /// The r-nacos role, the flags, and the IDs of the namespaces that the user may access.
+    /// The r-nacos role, the namespace access flags, and the IDs of the namespaces that the user may access.
     pub(super) fn r_nacos_access_for_user(
         &self,
         user: &str,
@@ -52,7 +52,7 @@ impl Grants {
                     "r-nacos cannot represent the permission {resource} {action}"
                 ));
             };
-            let may = namespaces.entry(default_as_empty(namespace)).or_default();
+            let may = namespaces.entry(namespace_or_empty(namespace)).or_default();
             may.0 |= permission.action.contains('r');
             may.1 |= permission.action.contains('w');
         }
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_user_gains_permissions() {
+    fn role_mapping_never_widens_permissions() {
         let of = |permissions: &[(&str, &str)]| {
             let role = "team".to_owned();
             let permissions = permissions.iter().map(|(resource, action)| Permission {

@@ -8,9 +8,9 @@ use prost::Message;
 /// Maximum size of a message: a config with its hundred latest versions.
 const MESSAGE_BYTES_MAX: u64 = 1 << 30;
 
-/// Header of a transfer file.
+/// Header of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TransferHeader {
+pub(super) struct ExportFileHeader {
     #[prost(uint64, tag = "2")]
     pub(super) made_ms: u64,
     #[prost(string, tag = "3")]
@@ -29,9 +29,9 @@ pub(super) struct TableName {
     pub(super) name: String,
 }
 
-/// A record of a transfer file.
+/// A record of an r-nacos export file.
 #[derive(Clone, PartialEq, Message)]
-pub(super) struct TransferRecord {
+pub(super) struct ExportFileRecord {
     #[prost(string, tag = "1")]
     pub(super) table: String,
     #[prost(uint32, tag = "2")]
@@ -42,14 +42,14 @@ pub(super) struct TransferRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// Header of a snapshot.
+/// Header of an r-nacos snapshot file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotHeader {
     #[prost(uint64, tag = "1")]
     pub(super) last_index: u64,
 }
 
-/// A record of a snapshot.
+/// A record of an r-nacos snapshot file.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct SnapshotRecord {
     #[prost(string, tag = "1")]
@@ -60,7 +60,7 @@ pub(super) struct SnapshotRecord {
     pub(super) value: Vec<u8>,
 }
 
-/// An entry of the log. Its value is JSON.
+/// An entry of the r-nacos Raft log. Its value is JSON.
 #[derive(Clone, PartialEq, Message)]
 pub(super) struct LogRecord {
     #[prost(uint64, tag = "1")]
@@ -143,7 +143,7 @@ pub(super) struct User {
     pub(super) modified_s: u32,
     #[prost(bool, tag = "6")]
     pub(super) is_enabled: bool,
-    /// `0` for managers, `1` for developers, `2` for visitors.
+    /// Role codes: `0` for managers, `1` for developers, `2` for visitors.
     #[prost(string, repeated, tag = "7")]
     pub(super) roles: Vec<String>,
     #[prost(string, optional, tag = "9")]
@@ -162,7 +162,7 @@ pub(super) struct User {
 
 /// The namespace allow and deny lists are in effect.
 pub(super) const NAMESPACE_LISTS_ENABLED: u32 = 1;
-/// All namespaces are allowed, regardless of the list.
+/// All namespaces are allowed, regardless of the user's allow list.
 pub(super) const ALL_NAMESPACES_ALLOWED: u32 = 2;
 /// All namespaces are denied.
 pub(super) const ALL_NAMESPACES_DENIED: u32 = 4;
@@ -195,20 +195,20 @@ pub(super) struct Instance {
 
 /// Iterates over the length-prefixed messages of a file. Stops at the end of the file or at a length of zero, because
 /// files are padded with zeros after the last message.
-pub fn frames(mut file: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
+pub fn read_frames(mut file: impl BufRead) -> impl Iterator<Item = io::Result<Vec<u8>>> {
     let mut is_over = false;
     std::iter::from_fn(move || {
         if is_over {
             return None;
         }
-        let frame = frame(&mut file).transpose();
+        let frame = read_frame(&mut file).transpose();
         is_over = !matches!(frame, Some(Ok(_)));
         frame
     })
 }
 
-fn frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
-    let broken = |why: &str| io::Error::new(io::ErrorKind::InvalidData, why.to_owned());
+fn read_frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
+    let broken = |reason: &str| io::Error::new(io::ErrorKind::InvalidData, reason.to_owned());
     let mut length = 0_u64;
     for shift in (0..64).step_by(7) {
         let Some(byte) = file.fill_buf()?.first().copied() else {
@@ -228,13 +228,13 @@ fn frame(file: &mut impl BufRead) -> io::Result<Option<Vec<u8>>> {
         return Ok(None);
     }
     if length > MESSAGE_BYTES_MAX {
-        return Err(broken("a message exceeds the maximum size"));
+        return Err(broken("a protobuf message exceeds the maximum size"));
     }
     let mut message = Vec::new();
     file.take(length).read_to_end(&mut message)?;
     if message.len() as u64 == length {
         Ok(Some(message))
     } else {
-        Err(broken("unexpected end of file in a message"))
+        Err(broken("unexpected end of file in a protobuf message"))
     }
 }

@@ -1,4 +1,4 @@
-//! Converts r-nacos records into items.
+//! Converts r-nacos records into importable items.
 
 use prost::Message;
 
@@ -12,18 +12,18 @@ use domain::model::address;
 /// Tables that are internal to r-nacos: counters, sessions and caches.
 const INTERNAL_TABLES: &[&str] = &["T_SEQUENCE", "T_CACHE", "T_DIRECT_CACHE", ""];
 
-/// ID of the marker namespace with which r-nacos records that it has read older data.
+/// ID of the marker namespace with which r-nacos records that it has migrated the data of an older version.
 const ALREADY_SYNCED_NAMESPACE_ID: &str = "__already_sync";
 
 /// Separates the parts of a config's key.
 const SEPARATOR: char = '\u{2}';
 
-/// Converts records into items.
+/// Converts r-nacos records into importable configs, namespaces, users and instances.
 #[derive(Debug, Default)]
 pub struct RecordConverter {
     accounts: Accounts,
     mcp: usize,
-    /// Tables that this version does not know, in the order in which they appear.
+    /// r-nacos tables that this rnacos version does not know, in the order in which they appear.
     unknown: Vec<String>,
 }
 
@@ -39,7 +39,7 @@ impl RecordConverter {
     /// Converts a record and passes its items to `each`.
     ///
     /// # Errors
-    /// The record cannot be decoded, or `each` stops the read.
+    /// The record cannot be decoded, or the callback `each` returns an error.
     pub fn convert_record(
         &mut self,
         table: &str,
@@ -48,16 +48,16 @@ impl RecordConverter {
         each: ItemCallback<'_>,
     ) -> Result<()> {
         match table {
-            "T_CONFIG" => config(key, read(table, value)?, each),
-            "T_NAMESPACE" => self.namespace(key, read(table, value)?, each),
+            "T_CONFIG" => convert_config(key, decode_record(table, value)?, each),
+            "T_NAMESPACE" => self.convert_namespace(key, decode_record(table, value)?, each),
             "T_USER" => {
-                self.accounts.users.push(read::<User>(table, value)?);
+                self.accounts.users.push(decode_record::<User>(table, value)?);
                 Ok(())
             }
             "T_NAMING_INSTANCE" => {
                 let instance =
                     Instance::decode_length_delimited(value).map_err(|error| decode_error(table, &error))?;
-                each(self::instance(instance))
+                each(self::convert_instance(instance))
             }
             "T_MCP_SERVER" | "T_MCP_TOOL_SPEC" => {
                 self.mcp += 1;
@@ -77,32 +77,32 @@ impl RecordConverter {
     /// Emits the items that depend on several records: users with their roles and permissions.
     ///
     /// # Errors
-    /// `each` stops the read.
+    /// The callback `each` returns an error.
     pub fn finish(self, each: ItemCallback<'_>) -> Result<()> {
-        self.accounts.finish(each)?;
+        self.accounts.emit_accounts(each)?;
         if self.mcp > 0 {
             let what = format!("MCP servers and tools ({})", self.mcp);
             each(SkippedItem::skip_event(
                 what,
-                "rnacos cannot import them from r-nacos",
+                "importing MCP data from r-nacos is not supported",
             ))?;
         }
         for table in self.unknown {
             each(SkippedItem::skip_event(
                 format!("table {table}"),
-                "not supported by this version of rnacos",
+                "this table is not supported by this version of rnacos",
             ))?;
         }
         Ok(())
     }
 
-    fn namespace(&mut self, key: &[u8], row: Namespace, each: ItemCallback<'_>) -> Result<()> {
+    fn convert_namespace(&mut self, key: &[u8], row: Namespace, each: ItemCallback<'_>) -> Result<()> {
         let id = if row.id.is_empty() {
             String::from_utf8_lossy(key).into_owned()
         } else {
             row.id
         };
-        if item::default_as_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
+        if item::namespace_or_empty(&id).is_empty() || id == ALREADY_SYNCED_NAMESPACE_ID {
             return Ok(());
         }
         self.accounts.namespaces.push(id.clone());
@@ -119,7 +119,7 @@ impl RecordConverter {
     }
 }
 
-fn read<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
+fn decode_record<M: Message + Default>(table: &str, value: &[u8]) -> Result<M> {
     M::decode(value).map_err(|error| decode_error(table, &error))
 }
 
@@ -127,7 +127,7 @@ fn decode_error(table: &str, error: &prost::DecodeError) -> SourceError {
     SourceError::Unreadable(format!("corrupted record in table {table}: {error}"))
 }
 
-fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
+fn convert_config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
     let key = String::from_utf8_lossy(key);
     let mut parts = key.split(SEPARATOR);
     let mut next = || parts.next().unwrap_or_default();
@@ -141,15 +141,15 @@ fn config(key: &[u8], row: Config, each: ItemCallback<'_>) -> Result<()> {
     each(SourceEvent::Item(Item::Config(Box::new(item::Config {
         name,
         content: row.content,
-        history: versions_to_changes(row.versions, &attributes),
+        history: versions_to_history(row.versions, &attributes),
         has_no_beta: false,
         attributes,
     }))))
 }
 
-/// Converts versions into changes. r-nacos stores versions, each with its author. Nacos and rnacos store changes, which
-/// pair the author of an update with the previous content.
-fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
+/// Converts config versions into history entries. r-nacos stores versions, each with its author. Nacos and
+/// rnacos store changes, which pair the author of an update with the previous content.
+fn versions_to_history(versions: Vec<Version>, attributes: &Attributes) -> Vec<PastChange> {
     let mut changes = Vec::with_capacity(versions.len());
     let mut before: Option<String> = None;
     for version in versions {
@@ -173,7 +173,7 @@ fn versions_to_changes(versions: Vec<Version>, attributes: &Attributes) -> Vec<P
     changes
 }
 
-fn instance(row: Instance) -> SourceEvent {
+fn convert_instance(row: Instance) -> SourceEvent {
     let name = Name::new(&row.namespace, &row.group, &row.service);
     let shown = format!(
         "instance {} of {name}",
@@ -200,7 +200,8 @@ fn instance(row: Instance) -> SourceEvent {
     }))
 }
 
-/// Converts via the shortest decimal representation, so that 0.1 does not become 0.10000000149011612.
+/// Converts a weight to `f64` via the shortest decimal representation, so that 0.1 does not become
+/// 0.10000000149011612.
 fn weight_to_f64(weight: f32) -> f64 {
     let weight = weight.to_string().parse().ok();
     weight.filter(|weight: &f64| weight.is_finite()).unwrap_or(1.0)

@@ -1,4 +1,4 @@
-//! Writes a transfer file, which the console of r-nacos imports.
+//! Writes an r-nacos export file, which the console of r-nacos imports.
 
 use std::collections::{BTreeSet, HashMap};
 use std::io::{self, Write};
@@ -7,100 +7,100 @@ use prost::Message;
 
 use super::grants::Grants;
 use super::messages::{
-    Config, Instance, Namespace, TableName, TransferHeader, TransferRecord, User, VERSIONS_MAX, Version,
+    Config, Instance, Namespace, TableName, ExportFileHeader, ExportFileRecord, User, VERSIONS_MAX, Version,
 };
-use super::transfer::MAGIC;
-use crate::item::{self, Item, Operation, SkippedItem, default_as_public};
+use super::export_file::MAGIC;
+use crate::item::{self, Item, Operation, SkippedItem, namespace_or_public};
 use client::{Attributes, DATA_KEYS_UNSUPPORTED};
 
-/// The tables of the file. Records refer to them by their 1-based index in this array.
+/// The tables of an r-nacos export file. Records refer to them by their 1-based index in this array.
 const TABLES: [&str; 4] = [CONFIG_TABLE, NAMESPACE_TABLE, USER_TABLE, INSTANCE_TABLE];
 const CONFIG_TABLE: &str = "T_CONFIG";
 const NAMESPACE_TABLE: &str = "T_NAMESPACE";
 const USER_TABLE: &str = "T_USER";
 const INSTANCE_TABLE: &str = "T_NAMING_INSTANCE";
 
-/// Kind of a user-created namespace.
+/// The r-nacos type code of a user-created namespace.
 const USER_CREATED_KIND: &str = "2";
 
 /// The reason reported when an empty namespace is skipped.
 const EMPTY_NAMESPACE_REASON: &str = "r-nacos imports a namespace only if it contains a config or a persistent instance; create the namespace in \
      r-nacos";
 
-/// The result of writing an item.
+/// The result of writing an item to an r-nacos export file.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ItemWriteResult {
-    /// The item was written, without these attributes.
-    Without(Vec<&'static str>),
+    /// The item was written, except for the listed attributes, which r-nacos cannot store.
+    WrittenWithout(Vec<&'static str>),
     /// The item was skipped because r-nacos cannot store it.
-    Left(SkippedItem),
+    Skipped(SkippedItem),
 }
 
-/// A transfer file that is being written.
-pub struct TransferWriter<W> {
+/// Writes an r-nacos export file.
+pub struct ExportFileWriter<W> {
     out: W,
     now_ms: u64,
-    /// Number of versions written so far, which is also the ID of the newest one.
+    /// Number of config versions written so far, which is also the ID of the newest one.
     versions: u64,
     /// Service and address of each instance written so far.
     addresses: BTreeSet<(item::Name, String, u16)>,
     /// Namespaces of the configs and instances in the file.
-    used: BTreeSet<String>,
+    used_namespaces: BTreeSet<String>,
     /// Namespaces that are not written yet.
     namespaces: Vec<item::Namespace>,
     grants: Grants,
 }
 
-impl<W: Write> TransferWriter<W> {
-    /// Starts a file. `now_ms` is Unix time in milliseconds.
+impl<W: Write> ExportFileWriter<W> {
+    /// Starts an r-nacos export file. `now_ms` is Unix time in milliseconds.
     ///
     /// # Errors
     /// The file cannot be written.
-    pub fn new(mut out: W, now_ms: u64) -> io::Result<TransferWriter<W>> {
+    pub fn new(mut out: W, now_ms: u64) -> io::Result<ExportFileWriter<W>> {
         out.write_all(MAGIC)?;
         let tables = (1..).zip(TABLES).map(|(id, name)| TableName {
             id,
             name: name.to_owned(),
         });
-        let header = TransferHeader {
+        let header = ExportFileHeader {
             made_ms: now_ms,
             from: concat!("rnacos_", env!("CARGO_PKG_VERSION")).to_owned(),
             tables: tables.collect(),
             extended: b"{}".to_vec(),
         };
         out.write_all(&header.encode_length_delimited_to_vec())?;
-        Ok(TransferWriter {
+        Ok(ExportFileWriter {
             out,
             now_ms,
             versions: 0,
             addresses: BTreeSet::new(),
-            used: BTreeSet::new(),
+            used_namespaces: BTreeSet::new(),
             namespaces: Vec::new(),
             grants: Grants::default(),
         })
     }
 
-    /// Writes an item. Namespaces, users, roles and permissions are deferred until [`TransferWriter::finish`].
+    /// Writes an item. Namespaces, users, roles and permissions are deferred until [`ExportFileWriter::finish`].
     ///
     /// # Errors
     /// The file cannot be written.
     pub fn write_item(&mut self, item: Item) -> io::Result<Option<ItemWriteResult>> {
         let what = item.label();
-        let left = |why: &str| ItemWriteResult::Left(skipped_item(what, why));
+        let left = |reason: &str| ItemWriteResult::Skipped(skipped_item(what, reason));
         Ok(Some(match item {
             Item::Namespace(it) => {
                 self.namespaces.push(it);
                 return Ok(None);
             }
             Item::Config(it) if it.attributes.is_encrypted() => left(DATA_KEYS_UNSUPPORTED),
-            Item::Config(it) => self.config(*it)?,
+            Item::Config(it) => self.write_config(*it)?,
             Item::Variant(_) => left("r-nacos does not support gray releases"),
             Item::Resource(_) => left(super::PROMPTS_AND_SKILLS_UNSUPPORTED),
             Item::Service(_) => left("r-nacos does not store service settings"),
             Item::Instance(it) => {
                 let address = (it.name.clone(), it.ip.clone(), it.port);
                 if self.addresses.insert(address) {
-                    self.instance(it)?
+                    self.write_instance(it)?
                 } else {
                     left("r-nacos allows only one instance per address and port in a service")
                 }
@@ -129,9 +129,9 @@ impl<W: Write> TransferWriter<W> {
         let mut done = Vec::new();
         for it in std::mem::take(&mut self.namespaces) {
             let shown = format!("namespace {}", it.id);
-            let written = match self.used.contains(&it.id) {
-                true => self.namespace(it)?,
-                false => ItemWriteResult::Left(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
+            let written = match self.used_namespaces.contains(&it.id) {
+                true => self.write_namespace(it)?,
+                false => ItemWriteResult::Skipped(skipped_item(shown.clone(), EMPTY_NAMESPACE_REASON)),
             };
             done.push((shown, written));
         }
@@ -151,11 +151,11 @@ impl<W: Write> TransferWriter<W> {
                         allowed,
                         ..User::default()
                     };
-                    let lost = self.grants.has_own_roles(&user).then_some("its role names");
-                    self.record(USER_TABLE, user.into_bytes(), row.encode_to_vec())?;
-                    ItemWriteResult::Without(lost.into_iter().collect())
+                    let lost = self.grants.has_non_admin_roles(&user).then_some("its role names");
+                    self.write_record(USER_TABLE, user.into_bytes(), row.encode_to_vec())?;
+                    ItemWriteResult::WrittenWithout(lost.into_iter().collect())
                 }
-                Err(why) => ItemWriteResult::Left(skipped_item(shown.clone(), &why)),
+                Err(reason) => ItemWriteResult::Skipped(skipped_item(shown.clone(), &reason)),
             };
             done.push((shown, written));
         }
@@ -165,7 +165,7 @@ impl<W: Write> TransferWriter<W> {
 
     /// Writes a namespace. r-nacos only renames namespaces that it already knows, so this record must come after a
     /// record in that namespace.
-    fn namespace(&mut self, it: item::Namespace) -> io::Result<ItemWriteResult> {
+    fn write_namespace(&mut self, it: item::Namespace) -> io::Result<ItemWriteResult> {
         let lost = if it.description.is_empty() {
             Vec::new()
         } else {
@@ -176,18 +176,18 @@ impl<W: Write> TransferWriter<W> {
             name: it.name,
             kind: USER_CREATED_KIND.to_owned(),
         };
-        self.record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
-        Ok(ItemWriteResult::Without(lost))
+        self.write_record(NAMESPACE_TABLE, it.id.into_bytes(), row.encode_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(lost))
     }
 
-    fn config(&mut self, it: item::Config) -> io::Result<ItemWriteResult> {
+    fn write_config(&mut self, it: item::Config) -> io::Result<ItemWriteResult> {
         let kept = Attributes {
             kind: it.attributes.kind.clone(),
             description: it.attributes.description.clone(),
             ..Attributes::default()
         };
-        let lost = it.attributes.differences(&kept);
-        let mut versions = versions(&it, self.now_ms);
+        let lost = it.attributes.differing_attribute_names(&kept);
+        let mut versions = config_versions(&it, self.now_ms);
         for version in &mut versions {
             self.versions += 1;
             version.id = self.versions;
@@ -196,7 +196,7 @@ impl<W: Write> TransferWriter<W> {
         if !it.name.namespace.is_empty() {
             key = format!("{key}\u{2}{}", it.name.namespace);
         }
-        self.used.insert(it.name.namespace);
+        self.used_namespaces.insert(it.name.namespace);
         let given = |text: String| (!text.is_empty()).then_some(text);
         let row = Config {
             content: it.content,
@@ -204,12 +204,12 @@ impl<W: Write> TransferWriter<W> {
             kind: given(kept.kind),
             description: given(kept.description),
         };
-        self.record(CONFIG_TABLE, key.into_bytes(), row.encode_to_vec())?;
-        Ok(ItemWriteResult::Without(lost))
+        self.write_record(CONFIG_TABLE, key.into_bytes(), row.encode_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(lost))
     }
 
-    fn instance(&mut self, it: item::Instance) -> io::Result<ItemWriteResult> {
-        self.used.insert(it.name.namespace.clone());
+    fn write_instance(&mut self, it: item::Instance) -> io::Result<ItemWriteResult> {
+        self.used_namespaces.insert(it.name.namespace.clone());
         let row = Instance {
             ip: it.ip,
             port: it.port.into(),
@@ -218,18 +218,18 @@ impl<W: Write> TransferWriter<W> {
             healthy: it.healthy,
             ephemeral: false,
             metadata: it.metadata.into_iter().collect::<HashMap<_, _>>(),
-            namespace: default_as_public(&it.name.namespace).to_owned(),
+            namespace: namespace_or_public(&it.name.namespace).to_owned(),
             group: it.name.group,
             service: it.name.name,
             cluster: Some(it.cluster),
         };
-        self.record(INSTANCE_TABLE, Vec::new(), row.encode_length_delimited_to_vec())?;
-        Ok(ItemWriteResult::Without(Vec::new()))
+        self.write_record(INSTANCE_TABLE, Vec::new(), row.encode_length_delimited_to_vec())?;
+        Ok(ItemWriteResult::WrittenWithout(Vec::new()))
     }
 
-    fn record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
+    fn write_record(&mut self, table: &str, key: Vec<u8>, value: Vec<u8>) -> io::Result<()> {
         let table_id = (1..).zip(TABLES).find(|(_, name)| *name == table);
-        let record = TransferRecord {
+        let record = ExportFileRecord {
             table: String::new(),
             table_id: table_id.map_or(0, |(id, _)| id),
             key,
@@ -239,17 +239,17 @@ impl<W: Write> TransferWriter<W> {
     }
 }
 
-fn skipped_item(what: String, why: &str) -> SkippedItem {
+fn skipped_item(what: String, reason: &str) -> SkippedItem {
     SkippedItem {
         what,
-        why: why.to_owned(),
-        is_failure: why == DATA_KEYS_UNSUPPORTED,
+        why: reason.to_owned(),
+        is_failure: reason == DATA_KEYS_UNSUPPORTED,
     }
 }
 
 /// The versions of a config; the newest has the current content. r-nacos adds no version for a publish that changes
 /// nothing.
-fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
+fn config_versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
     let mut versions: Vec<Version> = Vec::new();
     let mut add = |content: &str, at_ms: i64, user: &str| {
         if versions.last().is_none_or(|last| last.content != content) {
@@ -262,12 +262,13 @@ fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
         }
     };
     for (index, change) in config.history.iter().enumerate() {
-        // The content that an update published is stored in the next change.
+        // The content that an update published is stored in the next history entry.
         let published = match (change.operation, config.history.get(index + 1)) {
             (Operation::Insert, _) => &change.content,
             (Operation::Delete, _) => continue,
             (Operation::Update, None) => &config.content,
-            // This also applies if the next change is an insert, because an import republishes the newest version.
+            // The next history entry has the content even if it is an insert, because an import republishes
+            // the newest version.
             (Operation::Update, Some(next)) => &next.content,
         };
         add(published, change.at_ms, &change.user);
@@ -281,7 +282,7 @@ fn versions(config: &item::Config, now_ms: u64) -> Vec<Version> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::r_nacos::transfer::read_transfer;
+    use crate::r_nacos::export_file::read_export_file;
 
     #[test]
     fn namespace_is_written_after_its_contents() {
@@ -302,15 +303,15 @@ mod tests {
             content: "x".to_owned(),
             ..item::Config::default()
         };
-        let mut writer = TransferWriter::new(Vec::new(), 1).expect("a head");
+        let mut writer = ExportFileWriter::new(Vec::new(), 1).expect("a head");
         for item in [namespace("a"), namespace("b"), Item::Config(Box::new(config))] {
             writer.write_item(item).expect("it is taken");
         }
         let (file, done) = writer.finish().expect("a file");
-        assert_eq!(done[0].1, ItemWriteResult::Without(Vec::new()));
-        assert!(matches!(&done[1], (shown, ItemWriteResult::Left(_)) if shown == "namespace b"));
+        assert_eq!(done[0].1, ItemWriteResult::WrittenWithout(Vec::new()));
+        assert!(matches!(&done[1], (shown, ItemWriteResult::Skipped(_)) if shown == "namespace b"));
         let mut found = Vec::new();
-        let read = read_transfer(&*file, &mut |it| {
+        let read = read_export_file(&*file, &mut |it| {
             found.push(it);
             Ok(())
         });

@@ -1,8 +1,8 @@
-//! Elections: paper §5.1, §5.2, §5.4.1; thesis §3.10, §4.2.3, §6.2, §9.6.
+//! Elections: Raft paper §5.1, §5.2, §5.4.1; thesis §3.10, §4.2.3, §6.2, §9.6.
 
 use super::*;
 
-/// Paper §5.1: a leader that sees a higher term steps down.
+/// Raft paper §5.1: a leader that sees a higher term steps down.
 #[test]
 fn leader_steps_down_on_higher_term() {
     let mut node = NodeUnderTest::new_leader();
@@ -10,7 +10,7 @@ fn leader_steps_down_on_higher_term() {
         2,
         5,
         Body::AppendReply(AppendReply::Rejected {
-            asked: Index(1),
+            previous_index: Index(1),
             hint: entry_id(0, 0),
         }),
     );
@@ -21,13 +21,13 @@ fn leader_steps_down_on_higher_term() {
     );
 }
 
-/// Paper §5.1: requests from an older term are rejected, and the response carries the current term (R7: otherwise a
-/// node with a higher term could never rejoin a leader with a lower one).
+/// Raft paper §5.1: requests from an older term are rejected, and the response carries the current term. Otherwise a
+/// node with a higher term could never rejoin a leader with a lower term (see `Bug::R7`).
 #[test]
 fn stale_leader_receives_current_term() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 7, append_request(&[7], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 6, append_request(&[6], 0, 0));
     let replies = std::mem::take(&mut node.cluster.network);
     assert_eq!(replies.len(), 1);
@@ -35,8 +35,8 @@ fn stale_leader_receives_current_term() {
     assert_eq!(node.status().leader, Some(NodeId(2)));
 }
 
-/// Paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only after a
-/// quorum has granted it.
+/// Raft paper §5.2, thesis §9.6: a follower without leader contact starts a pre-vote, and increments its term only
+/// after a quorum has granted it.
 #[test]
 fn pre_vote_does_not_increment_term() {
     let mut node = NodeUnderTest::new();
@@ -44,21 +44,22 @@ fn pre_vote_does_not_increment_term() {
     let status = node.status();
     assert_eq!((status.role, status.term), (RoleKind::PreCandidate, Term(0)));
     assert!(
-        node.take_sent()
+        node.take_sent_messages()
             .iter()
             .all(|(_, body)| matches!(body, Body::PreVote(_)))
     );
     assert!(node.pending_writes().is_empty() && node.cluster.node(OWN_ID).disk.hard_state.term == Term(0));
 }
 
-/// Paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each time.
+/// Raft paper §5.2: election timeouts are randomized over `election_ticks..2 * election_ticks` and chosen again each
+/// time.
 #[test]
 fn election_timeouts_are_randomized() {
     let mut node = NodeUnderTest::new();
     let mut seen = std::collections::BTreeSet::new();
     for _ in 0..60 {
         let mut waited = 0;
-        while node.take_sent().is_empty() {
+        while node.take_sent_messages().is_empty() {
             node.tick(1);
             waited += 1;
         }
@@ -68,7 +69,7 @@ fn election_timeouts_are_randomized() {
     assert!(seen.len() >= 6, "only {seen:?}");
 }
 
-/// R1: a candidate sends vote requests, and counts its own vote, only after that vote is durable.
+/// A candidate sends vote requests, and counts its own vote, only after that vote is durable. See `Bug::R1`.
 #[test]
 fn vote_requests_wait_for_durable_self_vote() {
     let mut node = NodeUnderTest::new();
@@ -76,7 +77,7 @@ fn vote_requests_wait_for_durable_self_vote() {
     while node.status().role != RoleKind::PreCandidate {
         node.tick(1);
     }
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(
         2,
         0,
@@ -87,7 +88,7 @@ fn vote_requests_wait_for_durable_self_vote() {
     );
     assert_eq!(node.status().role, RoleKind::Candidate);
     assert!(
-        node.take_sent().is_empty(),
+        node.take_sent_messages().is_empty(),
         "a vote request left before the vote was durable"
     );
     let hard = node.pending_writes()[0].hard_state.unwrap();
@@ -112,8 +113,8 @@ fn vote_requests_wait_for_durable_self_vote() {
     assert_eq!(node.status().role, RoleKind::Leader);
 }
 
-/// Paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election timer
-/// only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
+/// Raft paper §9.3 (broadcast time far below the election timeout): a candidate with a slow disk starts its election
+/// timer only after its own vote is durable. Campaigning in ever higher terms would only prolong the outage.
 #[test]
 fn candidate_with_slow_disk_does_not_restart_election() {
     let mut node = NodeUnderTest::new();
@@ -134,19 +135,19 @@ fn candidate_with_slow_disk_does_not_restart_election() {
     );
 }
 
-/// R1: a vote response is sent only after the write that contains the vote is durable.
+/// A vote response is sent only after the write that contains the vote is durable. See `Bug::R1`.
 #[test]
 fn vote_is_sent_only_after_sync() {
     let mut node = NodeUnderTest::new();
     node.pause_disk();
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.pending_writes()[0].hard_state.unwrap().vote, Some(NodeId(2)));
     node.resume_disk();
-    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, true)]);
 }
 
-/// Paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
+/// Raft paper §5.2: one vote per term, first come first served; the same candidate may repeat its request.
 #[test]
 fn one_vote_per_term() {
     let mut node = NodeUnderTest::new();
@@ -154,25 +155,25 @@ fn one_vote_per_term() {
     node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
     assert_eq!(
-        vote_results(&node.take_sent()),
+        vote_results(&node.take_sent_messages()),
         [(2, true), (3, false), (2, true)]
     );
 }
 
-/// Paper §5.2: the vote survives a restart.
+/// Raft paper §5.2: the vote survives a restart.
 #[test]
 fn vote_survives_crash() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    node.take_sent();
+    node.take_sent_messages();
     node.cluster.crash(OWN_ID);
     node.cluster.restart(OWN_ID, |_, _| {});
     node.receive_message(3, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(3, false)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(3, false)]);
 }
 
-/// Paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same last
-/// term and fewer entries.
+/// Raft paper §5.4.1: a voter rejects a candidate whose log is less up-to-date: it has an older last term, or the same
+/// last term and fewer entries.
 #[test]
 fn voter_rejects_candidate_with_stale_log() {
     let cases = [
@@ -186,13 +187,13 @@ fn voter_rejects_candidate_with_stale_log() {
         let mut node = NodeUnderTest::new();
         node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
         node.tick(30);
-        node.take_sent();
+        node.take_sent_messages();
         node.receive_message(2, 5, vote_request(5, last));
-        assert_eq!(vote_results(&node.take_sent()), [(2, expected)], "{last:?}");
+        assert_eq!(vote_results(&node.take_sent_messages()), [(2, expected)], "{last:?}");
     }
 }
 
-/// Paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
+/// Raft paper §5.2: a candidate that discovers a leader of its own term becomes a follower.
 #[test]
 fn candidate_follows_leader_of_same_term() {
     let mut node = NodeUnderTest::new();
@@ -217,15 +218,15 @@ fn candidate_follows_leader_of_same_term() {
     );
 }
 
-/// Thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
+/// Raft thesis §4.2.3: a node with recent leader contact neither votes for a candidate nor adopts its term.
 #[test]
 fn vote_is_rejected_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
     node.tick(9);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 8, vote_request(8, entry_id(7, 7)));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.status().term, Term(1));
     let question = VoteRequest {
         term: Term(9),
@@ -234,7 +235,7 @@ fn vote_is_rejected_while_leader_is_active() {
     };
     node.receive_message(3, 8, Body::PreVote(question));
     assert_eq!(
-        node.take_sent(),
+        node.take_sent_messages(),
         [(
             3,
             Body::PreVoteReply(VoteReply {
@@ -246,12 +247,12 @@ fn vote_is_rejected_while_leader_is_active() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// Thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
+/// Raft thesis §3.10: a vote is granted despite recent leader contact if the leader requested the election.
 #[test]
 fn transfer_vote_is_granted_while_leader_is_active() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(
         3,
         2,
@@ -261,10 +262,10 @@ fn transfer_vote_is_granted_while_leader_is_active() {
             transfer: true,
         }),
     );
-    assert_eq!(vote_results(&node.take_sent()), [(3, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(3, true)]);
 }
 
-/// Thesis §6.2: a leader steps down if no quorum responds within an election timeout.
+/// Raft thesis §6.2: a leader steps down if no quorum responds within an election timeout.
 #[test]
 fn leader_without_quorum_steps_down() {
     let mut node = NodeUnderTest::new_leader();
@@ -278,7 +279,7 @@ fn leader_without_quorum_steps_down() {
     assert_eq!(node.status().term, Term(1));
 }
 
-/// R47: a node without a membership neither campaigns nor votes.
+/// A node without a membership neither campaigns nor votes.
 #[test]
 fn empty_node_neither_campaigns_nor_votes() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -309,13 +310,13 @@ fn single_voter_becomes_leader_on_first_tick() {
     assert_eq!((status.role, status.applied), (RoleKind::Leader, Index(1)));
 }
 
-/// Thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
+/// Raft thesis §3.10: the target of a transfer campaigns immediately, without a pre-vote, and flags its requests as a
 /// transfer.
 #[test]
 fn timeout_now_starts_election_immediately() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(3, 1, Body::TimeoutNow);
     assert_eq!(
         node.status().role,
@@ -327,7 +328,7 @@ fn timeout_now_starts_election_immediately() {
         (node.status().role, node.status().term),
         (RoleKind::Candidate, Term(2))
     );
-    let asked = node.take_sent();
+    let asked = node.take_sent_messages();
     assert!(
         asked
             .iter()

@@ -1,8 +1,8 @@
-//! Hazards of real disks, restarts and limits, numbered as in the design.
+//! Tests of failure modes caused by real disks, restarts and resource limits.
 
 use super::*;
 use raft::{
-    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, SuspicionCleared,
+    Config, HeartbeatReply, Proposal, ProposalId, ProposalOutcome, Raft, ReadId, Refusal, DataLossRepaired,
 };
 
 fn heartbeat_reply(round: u64) -> Body {
@@ -12,8 +12,8 @@ fn heartbeat_reply(round: u64) -> Body {
     })
 }
 
-/// R13: a write completion for an entry that has since been overwritten is ignored, even if the log contains an entry
-/// with the same index and term again.
+/// A write completion for an entry that has since been overwritten is ignored, even if the log contains an
+/// entry with the same index and term again. See `Bug::R13`.
 #[test]
 fn late_completion_does_not_confirm_overwritten_entry() {
     let mut node = NodeUnderTest::new();
@@ -32,9 +32,10 @@ fn late_completion_does_not_confirm_overwritten_entry() {
     assert_eq!(node.status().durable, Index(3));
 }
 
-/// R30: a wiped node returns with the same ID. None of its messages count as messages from the member.
+/// A wiped node returns with the same ID. None of its messages count as messages from the member. See
+/// `Bug::R30`.
 #[test]
-fn other_incarnation_does_not_count_as_member() {
+fn wiped_node_with_same_id_does_not_count_as_member() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
     let wiped = Sender {
@@ -60,15 +61,15 @@ fn other_incarnation_does_not_count_as_member() {
     );
 }
 
-/// R30, the converse: a voter that has missed the removal and re-addition of a node knows only its earlier incarnation.
-/// It must still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
-/// elected: one would be rejected as unknown, the other for its shorter log.
+/// A voter that has missed the removal and re-addition of a node knows only its earlier incarnation. It must
+/// still judge that node's candidacy by its log. Otherwise, with the third voter down, neither could ever be
+/// elected: one would be rejected as unknown, the other for its shorter log. See `Bug::R30`.
 #[test]
-fn candidate_of_other_incarnation_is_judged_by_log() {
+fn rejoined_candidate_gets_vote_if_its_log_is_current() {
     let mut node = NodeUnderTest::new();
     node.receive_message(3, 1, append_request(&[1], 0, 1));
     node.tick(40);
-    node.take_sent();
+    node.take_sent_messages();
     let anew = Sender {
         incarnation: Incarnation(77),
         ..sender(2)
@@ -83,14 +84,14 @@ fn candidate_of_other_incarnation_is_judged_by_log() {
         term: Term(9),
         granted: true,
     };
-    assert_eq!(node.take_sent(), [(2, Body::PreVoteReply(grant))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::PreVoteReply(grant))]);
     node.receive_message_from(anew, 9, Body::Vote(ask(EntryId::default())));
     node.receive_message_from(anew, 9, Body::Vote(ask(entry_id(1, 5))));
-    assert_eq!(vote_results(&node.take_sent()), [(2, false), (2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, false), (2, true)]);
 }
 
-/// R23: the leader queries the snapshot progress of a member with a full disk after a delay, not after each rejection.
-/// Otherwise the two would exchange messages in a tight loop.
+/// The leader queries the snapshot progress of a member with a full disk after a delay, not after each
+/// rejection. Otherwise the two would exchange messages in a tight loop.
 #[test]
 fn member_with_full_disk_is_not_flooded_with_queries() {
     let mut node = NodeUnderTest::new_leader();
@@ -101,7 +102,7 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
     assert_eq!(node.status().base, Index(3));
     node.cluster.step(OWN_ID, Input::Unreachable(NodeId(3)));
     let questions = |node: &mut NodeUnderTest| {
-        let output = node.take_sent();
+        let output = node.take_sent_messages();
         output
             .iter()
             .filter(|(to, body)| *to == 3 && matches!(body, Body::Snapshot(_)))
@@ -123,11 +124,11 @@ fn member_with_full_disk_is_not_flooded_with_queries() {
     assert_eq!(questions(&mut node), 1);
 }
 
-/// R40: a correct leader never sends terms that decrease along the log, in any part of a message.
+/// A correct leader never sends terms that decrease along the log, in any part of a message.
 #[test]
 fn decreasing_terms_are_ignored() {
     let mut node = NodeUnderTest::new();
-    let before = Entry::seal(entry_id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
+    let before = Entry::with_checksum(entry_id(3, 9), EntryKind::Command, Bytes::new(), Checksum(1));
     let data = Bytes::from_static(b"snapshot ");
     let piece = |term: u64| {
         Body::Snapshot(raft::SnapshotChunk {
@@ -147,7 +148,7 @@ fn decreasing_terms_are_ignored() {
     assert_eq!(node.status().base, Index(0), "committed in a term to come");
     node.receive_message(2, 5, piece(5));
     assert_eq!(node.status().base, Index(9));
-    let after = Entry::seal(entry_id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
+    let after = Entry::with_checksum(entry_id(3, 10), EntryKind::Command, Bytes::new(), before.checksum);
     node.receive_message(
         2,
         5,
@@ -160,7 +161,8 @@ fn decreasing_terms_are_ignored() {
     assert_eq!(node.status().last, Index(9));
 }
 
-/// R40: an inconsistent membership could be neither stored nor forwarded.
+/// A snapshot with an inconsistent membership is ignored, because the membership could be neither stored nor
+/// forwarded.
 #[test]
 fn snapshot_with_invalid_membership_is_ignored() {
     let mut unknown_voter = cluster::voters(&[1, 2, 3]);
@@ -199,11 +201,11 @@ fn snapshot_with_invalid_membership_is_ignored() {
         };
         node.receive_message(2, 5, Body::Snapshot(chunk));
         assert_eq!(node.status().base, Index(0));
-        assert_eq!(node.take_sent(), []);
+        assert_eq!(node.take_sent_messages(), []);
     }
 }
 
-/// R40: an entry that is already in the log is not validated again, unless it follows a conflicting entry.
+/// An entry that is already in the log is not validated again, unless it follows a conflicting entry.
 #[test]
 fn entries_after_conflict_are_validated() {
     let mut node = NodeUnderTest::new();
@@ -215,21 +217,21 @@ fn entries_after_conflict_are_validated() {
         })
     };
     let command = |term, index, previous| {
-        Entry::seal(entry_id(term, index), EntryKind::Command, Bytes::new(), previous)
+        Entry::with_checksum(entry_id(term, index), EntryKind::Command, Bytes::new(), previous)
     };
     let first = command(2, 1, Checksum(0));
     let second = command(3, 2, first.checksum);
     node.receive_message(2, 5, append([first, second]));
     assert_eq!(node.status().last, Index(2));
-    node.take_sent();
+    node.take_sent_messages();
     let other = command(3, 1, Checksum(0));
     let text = Bytes::from_static(b"not a membership");
-    let garbage = Entry::seal(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
+    let garbage = Entry::with_checksum(entry_id(3, 2), EntryKind::Configuration, text, other.checksum);
     let mut rotten = command(3, 2, other.checksum);
     rotten.payload = Bytes::from_static(b"not what was sealed");
     for second in [garbage, rotten] {
         node.receive_message(2, 5, append([other.clone(), second]));
-        assert_eq!(node.take_sent(), [], "it is taken for a leader's");
+        assert_eq!(node.take_sent_messages(), [], "it is taken for a leader's");
     }
 }
 
@@ -259,11 +261,11 @@ fn replies_from_before_restart_are_ignored() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Log rule 5: a suspect member (one with possible data loss) does not count towards a quorum, and its match index is
-/// reset. It is cleared only when it has the entry that was the leader's last when the leader learned of the suspicion
-/// (R43).
+/// A suspect member (one with possible data loss) does not count towards a quorum, and its match index is
+/// reset. It counts again only after catching up to the leader's last index at the time the loss was reported
+/// (see `Bug::R43`).
 #[test]
-fn suspect_member_counts_toward_quorum_only_after_catch_up() {
+fn member_with_data_loss_counts_toward_quorum_only_after_catch_up() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a", "b"]);
     node.receive_message(2, 1, accepted_reply(2));
@@ -276,12 +278,12 @@ fn suspect_member_counts_toward_quorum_only_after_catch_up() {
     node.receive_message_from(suspect, 1, heartbeat_reply(0));
     assert_eq!(node.status().peers[0].matched, Index(0));
     assert!(node.status().peers[0].suspect);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message_from(suspect, 1, accepted_reply(2));
     let is_clearing =
         |output: &[(u64, Body)]| output.iter().any(|(_, body)| matches!(body, Body::Cleared(_)));
     assert!(
-        !is_clearing(&node.take_sent()),
+        !is_clearing(&node.take_sent_messages()),
         "cleared before it held all of the log"
     );
     node.receive_message_from(suspect, 1, accepted_reply(3));
@@ -290,11 +292,11 @@ fn suspect_member_counts_toward_quorum_only_after_catch_up() {
         Index(2),
         "a suspect's acknowledgement was counted"
     );
-    let cleared = SuspicionCleared {
+    let cleared = DataLossRepaired {
         suspicion: Boot(2),
         boot: Boot(2),
     };
-    assert!(node.take_sent().contains(&(2, Body::Cleared(cleared))));
+    assert!(node.take_sent_messages().contains(&(2, Body::Cleared(cleared))));
     node.receive_message_from(
         Sender {
             boot: Boot(2),
@@ -310,9 +312,10 @@ fn suspect_member_counts_toward_quorum_only_after_catch_up() {
     );
 }
 
-/// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (R51).
+/// A suspect member (one with possible data loss) neither votes nor campaigns, even after a restart (see
+/// `Bug::R51`).
 #[test]
-fn suspect_member_neither_votes_nor_campaigns() {
+fn member_with_data_loss_neither_votes_nor_campaigns() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
@@ -323,13 +326,13 @@ fn suspect_member_neither_votes_nor_campaigns() {
     node.tick(100);
     assert_eq!(node.status().role, RoleKind::Follower);
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(2, false)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, false)]);
 }
 
-/// The suspect state (possible data loss) is cleared only by a message whose two boot numbers (restart counters) match,
-/// and only once the change is durable.
+/// The data loss flag is cleared only by a message whose two boot numbers (restart counters) match, and only
+/// once the change is durable.
 #[test]
-fn suspect_state_clears_only_on_matching_message_and_after_sync() {
+fn data_loss_flag_clears_only_on_matching_message_and_after_sync() {
     let mut node = NodeUnderTest::new();
     node.cluster.crash(OWN_ID);
     node.cluster
@@ -338,7 +341,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(1),
             boot: Boot(2),
         }),
@@ -346,7 +349,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(1),
         }),
@@ -354,7 +357,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         3,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
@@ -363,7 +366,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     node.receive_message(
         2,
         1,
-        Body::Cleared(SuspicionCleared {
+        Body::Cleared(DataLossRepaired {
             suspicion: Boot(2),
             boot: Boot(2),
         }),
@@ -376,7 +379,7 @@ fn suspect_state_clears_only_on_matching_message_and_after_sync() {
     );
 }
 
-/// R16: after a restart, applying resumes at the state machine's applied index.
+/// After a restart, applying resumes at the state machine's applied index. See `Bug::R16`.
 #[test]
 fn applying_resumes_at_applied_index() {
     let mut cluster = Cluster::new(&[1], small_config());
@@ -398,8 +401,8 @@ fn applying_resumes_at_applied_index() {
     assert_eq!(state, [2, 3]);
 }
 
-/// R39, R19: proposals over a size or count limit are rejected immediately and definitely. An empty pipeline accepts an
-/// entry of the maximum size.
+/// Proposals over a size or count limit are rejected immediately and definitively. A leader without uncommitted entries
+/// accepts an entry of the maximum size.
 #[test]
 fn proposals_over_limits_are_rejected_immediately() {
     let mut node = NodeUnderTest::new_leader();
@@ -428,8 +431,8 @@ fn proposals_over_limits_are_rejected_immediately() {
     assert!(propose(&mut node, 512).contains("is "));
 }
 
-/// R18: a proposal forwarded to a non-leader is definitely rejected, and the rejection is reported on the proposing
-/// node.
+/// A proposal forwarded to a non-leader is definitively rejected, and the rejection is reported on the
+/// proposing node.
 #[test]
 fn proposal_forwarded_to_non_leader_is_rejected() {
     let mut node = NodeUnderTest::new();
@@ -443,7 +446,7 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
         id: ProposalId(5),
         result: Err(Refusal::NoLeader),
     };
-    assert_eq!(node.take_sent(), [(2, Body::ForwardReply(vec![outcome]))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::ForwardReply(vec![outcome]))]);
     node.take_transcript();
     node.receive_message(2, 0, Body::ForwardReply(vec![outcome]));
     assert_eq!(
@@ -452,7 +455,7 @@ fn proposal_forwarded_to_non_leader_is_rejected() {
     );
 }
 
-/// R40: implausible terms are ignored.
+/// Messages with a term so large that it could overflow are ignored.
 #[test]
 fn implausible_terms_are_ignored() {
     let mut node = NodeUnderTest::new_leader();
@@ -465,8 +468,8 @@ fn implausible_terms_are_ignored() {
     );
 }
 
-/// R23: unless a quorum has free space, only essential entries are appended. A follower with critically low space
-/// accepts no entries.
+/// Unless a quorum has free space, only essential entries, such as deletions, are appended. A follower with critically
+/// low space accepts no entries.
 #[test]
 fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new_leader();
@@ -498,7 +501,7 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     assert_eq!(
         reported,
         [
-            "1 proposal 2 refused: disk space is low on a quorum",
+            "1 proposal 2 refused: disk space is low on the leader or on too many members",
             "1 proposal 3 is 3@1"
         ]
     );
@@ -506,19 +509,19 @@ fn proposals_are_rejected_when_quorum_is_low_on_space() {
     let mut node = NodeUnderTest::new();
     node.cluster.step(OWN_ID, Input::Space(DiskSpaceLevel::Critical));
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    assert_eq!(node.take_sent(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::AppendReply(AppendReply::NoSpace))]);
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     node.tick(40);
     node.receive_message(3, 2, vote_request(2, entry_id(1, 9)));
     assert!(
-        vote_results(&node.take_sent()).contains(&(3, true)),
+        vote_results(&node.take_sent_messages()).contains(&(3, true)),
         "term and vote are always written"
     );
 }
 
-/// Settings whose windows are too small for an entry of the maximum size are rejected.
+/// Settings whose in-flight limits are too small for an entry of the maximum size are rejected.
 #[test]
-fn windows_must_fit_two_largest_entries() {
+fn byte_limits_must_fit_two_maximum_size_entries() {
     let mut config = Config {
         entry_bytes_max: 1 << 20,
         inflight_bytes_max: 1 << 20,
@@ -534,16 +537,17 @@ fn windows_must_fit_two_largest_entries() {
     assert!(Raft::new(config, identity, raft::RecoveredState::default(), 1).is_ok());
 }
 
-/// If a quorum responds to heartbeats but its disks accept no writes, the leader stays in office but never commits its
-/// no-op, so it cannot return a read index (R4). Reads must then fail in time instead of filling up the queue.
+/// If a quorum responds to heartbeats but its disks accept no writes, the leader keeps its role but never
+/// commits its no-op, so it cannot return a read index (see `Bug::R4`). Reads must then fail in time instead
+/// of filling up the queue.
 #[test]
 fn reads_fail_when_no_op_cannot_commit() {
     let mut node = NodeUnderTest::new();
     node.win_election();
     node.take_transcript();
     node.cluster.step(OWN_ID, Input::ReadIndex(vec![ReadId(7)]));
-    let asker = Body::ReadIndex(vec![ReadId(8)]);
-    node.receive_message(3, 1, asker);
+    let requester = Body::ReadIndex(vec![ReadId(8)]);
+    node.receive_message(3, 1, requester);
     let mut reported = (Vec::new(), Vec::new());
     for _ in 0..100 {
         node.tick(1);
@@ -555,7 +559,7 @@ fn reads_fail_when_no_op_cannot_commit() {
         );
         reported
             .1
-            .extend(node.take_sent().into_iter().filter_map(|(to, body)| match body {
+            .extend(node.take_sent_messages().into_iter().filter_map(|(to, body)| match body {
                 Body::ReadIndexReply(reply) => Some((to, reply.ids, reply.result)),
                 _ => None,
             }));
@@ -563,12 +567,13 @@ fn reads_fail_when_no_op_cannot_commit() {
     assert_eq!(node.status().role, RoleKind::Leader, "it is heard");
     assert_eq!(reported.0.len(), 1, "{reported:?}");
     assert!(reported.0[0].contains("refused"), "{reported:?}");
-    let refused = Err(Refusal::TermNotCommitted);
-    assert_eq!(reported.1, [(3, vec![ReadId(8)], refused)]);
+    let rejected = Err(Refusal::TermNotCommitted);
+    assert_eq!(reported.1, [(3, vec![ReadId(8)], rejected)]);
 }
 
-/// R15: a snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not reset to
-/// it, and the response to the leader's next chunk reports no progress, so that the transfer restarts.
+/// A snapshot that arrives corrupted is discarded before its last chunk counts as durable. The log is not
+/// reset to it, and the response to the leader's next chunk reports no progress, so that the transfer
+/// restarts. See `Bug::R15`.
 #[test]
 fn corrupt_snapshot_is_transferred_again() {
     let mut node = NodeUnderTest::new();
@@ -594,15 +599,15 @@ fn corrupt_snapshot_is_transferred_again() {
     node.resume_disk();
     let status = node.status();
     assert_eq!((status.base, status.last), (Index(0), Index(1)), "the log stays");
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, piece(5, b"hot "));
     let nothing = Body::SnapshotReply(raft::SnapshotReply {
         last: meta.last,
         next_offset: 0,
-        asked: Some(5),
+        chunk_offset: Some(5),
         installed: None,
     });
-    assert_eq!(node.take_sent(), [(2, nothing)]);
+    assert_eq!(node.take_sent_messages(), [(2, nothing)]);
     node.receive_message(2, 1, piece(0, b"snapshot "));
     assert_eq!(node.status().base, Index(9), "the second time it is whole");
 }

@@ -1,5 +1,5 @@
-//! Membership changes: thesis §4.1-4.3, with the 2015 correction (no change before the leader has committed an entry of
-//! its current term).
+//! Membership changes: Raft thesis §4.1-4.3, with the 2015 correction (no change before the leader has committed an
+//! entry of its current term).
 
 use super::*;
 use crate::cluster::{describe_configuration, member, voters};
@@ -21,7 +21,7 @@ fn take_rejection(node: &mut NodeUnderTest) -> Option<String> {
         .find_map(|line| line.split_once("refused: ").map(|parts| parts.1.to_owned()))
 }
 
-/// R4: no change before the no-op of the term is committed.
+/// No membership change is accepted before the no-op of the term is committed. See `Bug::R4`.
 #[test]
 fn change_is_rejected_before_no_op_commits() {
     let mut node = NodeUnderTest::new();
@@ -34,7 +34,8 @@ fn change_is_rejected_before_no_op_commits() {
     );
 }
 
-/// R5: one change at a time. A change is complete when its last configuration is committed.
+/// Only one membership change runs at a time. A change is complete when its last configuration is committed. See
+/// `Bug::R5`.
 #[test]
 fn changes_do_not_overlap() {
     let mut node = NodeUnderTest::new_leader();
@@ -61,14 +62,14 @@ fn changes_do_not_overlap() {
     assert_eq!(take_rejection(&mut node), None);
 }
 
-/// Thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its entry
-/// is truncated (R5).
+/// Raft thesis §4.1: a configuration takes effect as soon as it is appended, also on followers, and is reverted if its
+/// entry is truncated (see `Bug::R5`).
 #[test]
 fn membership_is_rolled_back_on_truncation() {
     let mut node = NodeUnderTest::new();
     let mut wider = voters(&[1, 2, 3]);
     wider.members.insert(NodeId(4), member(4));
-    let entry = Entry::seal(
+    let entry = Entry::with_checksum(
         entry_id(1, 1),
         EntryKind::Configuration,
         wider.encode(),
@@ -85,7 +86,7 @@ fn membership_is_rolled_back_on_truncation() {
     assert_eq!(node.status().configuration, voters(&[1, 2, 3]));
 }
 
-/// Thesis §4.3: a joint configuration requires majorities of both voter sets.
+/// Raft thesis §4.3: a joint configuration requires majorities of both voter sets.
 #[test]
 fn joint_membership_requires_both_majorities() {
     let mut node = NodeUnderTest::new_leader();
@@ -104,7 +105,8 @@ fn joint_membership_requires_both_majorities() {
     assert_eq!(node.status().committed, Index(2));
 }
 
-/// Thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is committed.
+/// Raft thesis §4.2.2: a leader that is not in the new membership remains the leader until that membership is
+/// committed.
 #[test]
 fn removed_leader_steps_down_after_commit() {
     let mut node = NodeUnderTest::new_leader();
@@ -123,7 +125,7 @@ fn removed_leader_steps_down_after_commit() {
         (RoleKind::Learner, Index(3))
     );
     assert!(
-        node.take_sent().iter().any(|(_, body)| *body == Body::TimeoutNow),
+        node.take_sent_messages().iter().any(|(_, body)| *body == Body::TimeoutNow),
         "hands over"
     );
     node.tick(200);
@@ -134,7 +136,7 @@ fn removed_leader_steps_down_after_commit() {
     );
 }
 
-/// Thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
+/// Raft thesis §4.2.1: a learner does not count towards a quorum. Once it has caught up within one round, the leader
 /// promotes it with a membership change.
 #[test]
 fn learner_is_promoted_after_catching_up() {
@@ -168,8 +170,8 @@ fn slow_learner_is_not_promoted() {
     );
 }
 
-/// R6: a learner must be able to vote for a candidate that counts it as a voter, because the learner's log may not
-/// contain its promotion yet.
+/// A learner must be able to vote for a candidate that counts it as a voter, because the learner's log may
+/// not contain its promotion yet. See `Bug::R6`.
 #[test]
 fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut cluster = Cluster::new(&[2, 3], small_config());
@@ -179,7 +181,7 @@ fn learner_votes_when_candidate_counts_it_as_voter() {
     let mut node = NodeUnderTest { cluster };
     assert_eq!(node.status().role, RoleKind::Learner);
     node.receive_message(2, 1, vote_request(1, entry_id(0, 0)));
-    assert_eq!(vote_results(&node.take_sent()), [(2, true)]);
+    assert_eq!(vote_results(&node.take_sent_messages()), [(2, true)]);
 }
 
 /// Changes that contradict the current membership are rejected with a reason. No-op changes succeed.

@@ -1,4 +1,4 @@
-//! Replication and commitment: paper §5.3, §5.4.2, §7; thesis §6.4, §10.2.
+//! Replication and commitment: Raft paper §5.3, §5.4.2, §7; thesis §6.4, §10.2.
 
 use super::*;
 use raft::{Heartbeat, HeartbeatReply, SnapshotChunk, SnapshotMeta, SnapshotReply};
@@ -16,7 +16,7 @@ fn sent_appends(output: &[(u64, Body)], to: u64) -> Vec<(u64, Vec<u64>, u64)> {
         .collect()
 }
 
-/// Paper §5.3: a leader starts with a no-op (paper §8), replicates it, commits it with a majority, applies it, and
+/// Raft paper §5.3: a leader starts with a no-op (paper §8), replicates it, commits it with a majority, applies it, and
 /// immediately announces the commit index.
 #[test]
 fn three_nodes_elect_replicate_and_apply() {
@@ -41,13 +41,13 @@ fn three_nodes_elect_replicate_and_apply() {
     }
 }
 
-/// Paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip entire
-/// terms.
+/// Raft paper §5.3: an append is rejected if the previous entry does not match. The response lets the leader skip
+/// entire terms.
 #[test]
 fn append_after_gap_or_term_mismatch_is_rejected() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 5, append_request(&[1, 1, 4, 4], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     let at = |asked| Append {
         previous: asked,
         entries: Vec::new(),
@@ -60,13 +60,13 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
         (
             2,
             Body::AppendReply(AppendReply::Rejected {
-                asked: Index(asked),
+                previous_index: Index(asked),
                 hint,
             }),
         )
     };
     assert_eq!(
-        node.take_sent(),
+        node.take_sent_messages(),
         [
             rejected(9, entry_id(4, 4)),
             rejected(4, entry_id(1, 2)),
@@ -76,7 +76,7 @@ fn append_after_gap_or_term_mismatch_is_rejected() {
     assert_eq!(node.status().committed, Index(0));
 }
 
-/// Paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
+/// Raft paper §5.3: a conflicting entry and all that follow it are deleted, and the new entries are appended.
 #[test]
 fn conflicting_entries_are_replaced() {
     let mut node = NodeUnderTest::new();
@@ -87,41 +87,42 @@ fn conflicting_entries_are_replaced() {
     assert_eq!((terms, node.status().committed), (vec![1, 1, 2], Index(2)));
 }
 
-/// R12: a delayed or duplicated append removes no entries.
+/// A delayed or duplicated append removes no entries. See `Bug::R12`.
 #[test]
 fn stale_append_does_not_truncate() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 0));
     assert_eq!(node.status().last, Index(4));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2)), (2, accepted_reply(3))]);
 }
 
-/// R12: an append from before a compaction has no effect, and triggers no request for compacted entries.
+/// An append from before a compaction has no effect, and triggers no request for compacted entries. See
+/// `Bug::R12`.
 #[test]
-fn append_before_log_base_is_harmless() {
+fn append_before_compaction_point_is_harmless() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 4));
     node.cluster.step(OWN_ID, Input::Compact(Index(3)));
     assert_eq!(node.status().base, Index(3));
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1, 1], 1, 0));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(5))]);
     assert_eq!((node.status().base, node.status().last), (Index(3), Index(5)));
 }
 
-/// R2: an append is acknowledged only after the write that contains it is synced.
+/// An append is acknowledged only after the write that contains it is synced. See `Bug::R2`.
 #[test]
 fn follower_acks_only_after_sync() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.pause_disk();
     node.receive_message(2, 1, append_request(&[1, 1, 1], 1, 3));
-    assert!(node.take_sent().is_empty());
+    assert!(node.take_sent_messages().is_empty());
     assert_eq!(node.status().committed, Index(3));
     assert_eq!(
         node.status().applied,
@@ -130,22 +131,22 @@ fn follower_acks_only_after_sync() {
     );
     node.receive_message(2, 1, append_request(&[1, 1, 1], 3, 3));
     assert!(
-        node.take_sent().is_empty(),
+        node.take_sent_messages().is_empty(),
         "an empty append must not acknowledge what is not durable either"
     );
     node.resume_disk();
-    assert_eq!(node.take_sent(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(3)), (2, accepted_reply(3))]);
     assert_eq!(node.status().applied, Index(3));
 }
 
-/// Thesis §10.2.1, R2: the leader replicates in parallel with its own disk write, and counts itself only after its
-/// sync.
+/// Raft thesis §10.2.1: the leader replicates in parallel with its own disk write, and counts itself only after its
+/// sync. See `Bug::R2`.
 #[test]
 fn leader_counts_itself_only_after_sync() {
     let mut node = NodeUnderTest::new_leader();
     node.pause_disk();
     node.cluster.propose(OWN_ID, &["a"]);
-    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    assert_eq!(sent_appends(&node.take_sent_messages(), 2), [(1, vec![2], 1)]);
     node.receive_message(2, 1, accepted_reply(2));
     assert_eq!(
         node.status().committed,
@@ -159,7 +160,7 @@ fn leader_counts_itself_only_after_sync() {
     );
 }
 
-/// Thesis §10.2.1: two followers are a majority without the leader's disk; the leader applies later.
+/// Raft thesis §10.2.1: two followers are a majority without the leader's disk; the leader applies later.
 #[test]
 fn followers_commit_without_leader_sync() {
     let mut node = NodeUnderTest::new_leader();
@@ -175,14 +176,14 @@ fn followers_commit_without_leader_sync() {
     assert_eq!(node.status().applied, Index(2));
 }
 
-/// Paper §5.4.2, figure 8, R3: an entry of an older term is not committed by counting replicas, but only by committing
-/// a later entry of the current term.
+/// Raft paper §5.4.2, figure 8: an entry of an older term is not committed by counting replicas, but only by committing
+/// a later entry of the current term. See `Bug::R3`.
 #[test]
 fn older_terms_commit_only_with_current_term_entry() {
     let mut node = NodeUnderTest::new();
     node.receive_message(3, 2, append_request(&[1, 2], 0, 0));
     node.tick(30);
-    node.take_sent();
+    node.take_sent_messages();
     node.win_election();
     let leader = node.status();
     assert_eq!((leader.term, leader.last), (Term(3), Index(3)));
@@ -196,14 +197,15 @@ fn older_terms_commit_only_with_current_term_entry() {
     assert_eq!(node.status().committed, Index(3));
 }
 
-/// Thesis §10.2.2: appends are pipelined up to the window size (R14: the window reopens).
+/// Raft thesis §10.2.2: appends are pipelined up to the window size, and resume when the window has space again (see
+/// `Bug::R14`).
 #[test]
 fn appends_are_pipelined_within_window() {
     let mut node = NodeUnderTest::new_leader();
     for payload in ["a", "b", "c", "d", "e", "f"] {
         node.cluster.propose(OWN_ID, &[payload]);
     }
-    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
+    let sent: Vec<_> = sent_appends(&node.take_sent_messages(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -213,7 +215,7 @@ fn appends_are_pipelined_within_window() {
         "four appends are the window"
     );
     node.receive_message(2, 1, accepted_reply(3));
-    let sent: Vec<_> = sent_appends(&node.take_sent(), 2)
+    let sent: Vec<_> = sent_appends(&node.take_sent_messages(), 2)
         .into_iter()
         .map(|append| append.1)
         .collect();
@@ -224,14 +226,15 @@ fn appends_are_pipelined_within_window() {
     );
 }
 
-/// R14: the last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss.
+/// The last appends of a pipeline are lost silently. The response to a later heartbeat reveals the loss. See
+/// `Bug::R14`.
 #[test]
 fn lost_append_is_detected_by_next_heartbeat() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.take_sent();
+    node.take_sent_messages();
     node.tick(2);
-    let round = node.take_sent().iter().find_map(|(_, body)| match body {
+    let round = node.take_sent_messages().iter().find_map(|(_, body)| match body {
         Body::Heartbeat(Heartbeat { round, .. }) => Some(*round),
         _ => None,
     });
@@ -241,7 +244,7 @@ fn lost_append_is_detected_by_next_heartbeat() {
     };
     node.receive_message(2, 1, Body::HeartbeatReply(reply));
     assert_eq!(
-        sent_appends(&node.take_sent(), 2),
+        sent_appends(&node.take_sent_messages(), 2),
         [(2, vec![], 1)],
         "asks before it sends anything twice"
     );
@@ -249,42 +252,43 @@ fn lost_append_is_detected_by_next_heartbeat() {
         2,
         1,
         Body::AppendReply(AppendReply::Rejected {
-            asked: Index(2),
+            previous_index: Index(2),
             hint: entry_id(1, 1),
         }),
     );
-    assert_eq!(sent_appends(&node.take_sent(), 2), [(1, vec![2], 1)]);
+    assert_eq!(sent_appends(&node.take_sent_messages(), 2), [(1, vec![2], 1)]);
 }
 
-/// Design: the leader announces a new commit index immediately, in a separate message if there is nothing else to send.
+/// The leader announces a new commit index immediately, in a separate message if there is nothing else to
+/// send.
 #[test]
 fn commit_index_is_announced_immediately() {
     let mut node = NodeUnderTest::new_leader();
     node.cluster.propose(OWN_ID, &["a"]);
-    node.take_sent();
+    node.take_sent_messages();
     node.receive_message(2, 1, accepted_reply(2));
-    let output = node.take_sent();
+    let output = node.take_sent_messages();
     assert_eq!(
         (sent_appends(&output, 2), sent_appends(&output, 3)),
         (vec![(2, vec![], 2)], vec![(2, vec![], 2)])
     );
 }
 
-/// Design: a follower does not respond to a commit announcement. It does respond to a retransmitted append, because the
-/// leader is then missing the acknowledgement.
+/// A follower does not respond to a commit announcement. It does respond to a retransmitted append, because
+/// the leader is then missing the acknowledgement.
 #[test]
 fn commit_announcement_is_not_acknowledged() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1], 0, 0));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
-    assert_eq!((node.take_sent(), node.status().committed), (vec![], Index(2)));
+    assert_eq!((node.take_sent_messages(), node.status().committed), (vec![], Index(2)));
     node.receive_message(2, 1, append_request(&[1, 1], 2, 2));
-    assert_eq!(node.take_sent(), [(2, accepted_reply(2))]);
+    assert_eq!(node.take_sent_messages(), [(2, accepted_reply(2))]);
 }
 
-/// Thesis §6.4, R4: a read waits for the no-op of the term, and (R9) for a heartbeat round that started after the read
-/// arrived.
+/// Raft thesis §6.4: a read waits for the no-op of the term, and for a heartbeat round that started after the read
+/// arrived (see `Bug::R4`, `Bug::R9`).
 #[test]
 fn read_waits_for_no_op_and_later_heartbeat_round() {
     let mut node = NodeUnderTest::new();
@@ -335,13 +339,13 @@ fn read_waits_for_no_op_and_later_heartbeat_round() {
     );
 }
 
-/// Paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
+/// Raft paper §7: a snapshot whose last entry is already in the log leaves the log unchanged, including its tail.
 #[test]
 fn snapshot_keeps_matching_log_tail() {
     let mut node = NodeUnderTest::new();
     node.receive_message(2, 1, append_request(&[1, 1, 1, 1], 0, 1));
-    node.take_sent();
-    let all = entries(&[1, 1, 1, 1]);
+    node.take_sent_messages();
+    let all = entries_with_terms(&[1, 1, 1, 1]);
     let meta = SnapshotMeta {
         last: all[2].id,
         checksum: all[2].checksum,
@@ -359,10 +363,10 @@ fn snapshot_keeps_matching_log_tail() {
     let reply = SnapshotReply {
         last: entry_id(1, 3),
         next_offset: 4,
-        asked: None,
+        chunk_offset: None,
         installed: Some(Index(3)),
     };
-    assert_eq!(node.take_sent(), [(2, Body::SnapshotReply(reply))]);
+    assert_eq!(node.take_sent_messages(), [(2, Body::SnapshotReply(reply))]);
     assert_eq!(
         (node.status().last, node.status().committed),
         (Index(4), Index(3))

@@ -12,8 +12,9 @@ fn force_compaction(cluster: &mut Cluster, index: u64) {
     assert_eq!(cluster.node(1).raft.status().base, Index(index));
 }
 
-/// R15: writes and compactions continue while a snapshot is being created. The log must not be compacted beyond the
-/// snapshot. Otherwise this snapshot, and every later one, would be outdated on completion.
+/// Writes and compactions continue while a snapshot is being created. The log must not be compacted beyond
+/// the snapshot. Otherwise this snapshot, and every later one, would be outdated on completion. See
+/// `Bug::R15`.
 #[test]
 fn compaction_waits_for_pending_snapshot() {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
@@ -45,8 +46,8 @@ fn compaction_waits_for_pending_snapshot() {
     assert_eq!(cluster.node(1).raft.status().base, Index(7));
 }
 
-/// R15: the log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
-/// finally the leader is notified.
+/// The log is reset only after the complete file is durable. Then the state machine loads the snapshot, and
+/// finally the leader is notified. See `Bug::R15`.
 #[test]
 fn snapshot_install_steps_are_ordered() {
     let mut node = NodeUnderTest::new();
@@ -58,7 +59,7 @@ fn snapshot_install_steps_are_ordered() {
         file_checksum: crc32fast::hash(b"snapshot "),
     };
     node.receive_message(2, 1, append_request(&[1], 0, 0));
-    node.take_sent();
+    node.take_sent_messages();
     node.pause_disk();
     let data = Bytes::from_static(b"snapshot ");
     let checksum = crc32fast::hash(&data);
@@ -103,10 +104,10 @@ fn snapshot_install_steps_are_ordered() {
     let installed = SnapshotReply {
         last: entry_id(1, 9),
         next_offset: 9,
-        asked: None,
+        chunk_offset: None,
         installed: Some(Index(9)),
     };
-    assert_eq!(node.take_sent().pop(), Some((2, Body::SnapshotReply(installed))));
+    assert_eq!(node.take_sent_messages().pop(), Some((2, Body::SnapshotReply(installed))));
 }
 
 /// Writes entries, and allows the log to be compacted up to the applied index.
@@ -181,10 +182,10 @@ fn oversized_log_is_compacted_despite_lagging_member() {
 /// A link that delivers snapshot chunks sequentially, each after a fixed number of ticks, and all other messages
 /// immediately, like the separate connections between real nodes.
 struct SlowLink {
-    ticks_per_piece: u32,
+    ticks_per_chunk: u32,
     waiting: VecDeque<(NodeId, Message)>,
     busy_for: u32,
-    pieces: u64,
+    chunks: u64,
     /// The receiver's responses do not identify the chunk, as in version 0.1.
     is_receiver_old: bool,
 }
@@ -193,7 +194,7 @@ impl SlowLink {
     fn tick(&mut self, cluster: &mut Cluster) {
         while let Some((_, to, mut message)) = cluster.network.pop_front() {
             if let (Body::SnapshotReply(reply), true) = (&mut message.body, self.is_receiver_old) {
-                reply.asked = None;
+                reply.chunk_offset = None;
             }
             if matches!(message.body, Body::Snapshot(_)) {
                 self.waiting.push_back((to, message));
@@ -206,11 +207,11 @@ impl SlowLink {
         while let Some((to, message)) = self.waiting.front() {
             let is_question = matches!(&message.body, Body::Snapshot(chunk) if chunk.data.is_empty());
             if !is_question {
-                if self.busy_for < self.ticks_per_piece {
+                if self.busy_for < self.ticks_per_chunk {
                     return;
                 }
                 self.busy_for = 0;
-                self.pieces += 1;
+                self.chunks += 1;
             }
             let to = to.0;
             let (_, message) = self.waiting.pop_front().expect("looked at");
@@ -221,7 +222,7 @@ impl SlowLink {
 
 /// Transfers a snapshot over a slow link. Returns the number of chunks in the snapshot and the number of chunks
 /// transmitted.
-fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64, u64) {
+fn transfer_over_slow_link(ticks_per_chunk: u32, is_receiver_old: bool) -> (u64, u64) {
     let mut cluster = Cluster::new(&[1, 2, 3], small_config());
     cluster.elect(1);
     cluster.crash(3);
@@ -233,10 +234,10 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
     force_compaction(&mut cluster, applied.0);
     cluster.restart(3, |_, _| {});
     let mut link = SlowLink {
-        ticks_per_piece,
+        ticks_per_chunk,
         waiting: VecDeque::new(),
         busy_for: 0,
-        pieces: 0,
+        chunks: 0,
         is_receiver_old,
     };
     let mut timeout = 100_000;
@@ -250,7 +251,7 @@ fn transfer_over_slow_link(ticks_per_piece: u32, is_receiver_old: bool) -> (u64,
     }
     let (meta, _) = cluster.node(1).disk.snapshot.as_ref().expect("one was made");
     let needed = meta.size_bytes.div_ceil(small_config().chunk_bytes_max as u64);
-    (needed, link.pieces)
+    (needed, link.chunks)
 }
 
 /// On a slow link, a chunk takes longer than an election timeout. It must not be retransmitted for that reason.
@@ -286,7 +287,7 @@ fn late_response_does_not_abort_snapshot_transfer() {
     }
     force_compaction(&mut leader.cluster, 41);
     let rejected = AppendReply::Rejected {
-        asked: Index(1),
+        previous_index: Index(1),
         hint: EntryId::default(),
     };
     leader.receive_message_from(restarted_sender(3), 1, Body::AppendReply(rejected));
@@ -297,7 +298,7 @@ fn late_response_does_not_abort_snapshot_transfer() {
         Body::SnapshotReply(SnapshotReply {
             last,
             next_offset,
-            asked: Some(asked),
+            chunk_offset: Some(asked),
             installed: None,
         })
     };
@@ -333,7 +334,7 @@ fn restarted_sender(id: u64) -> Sender {
 
 /// The snapshot chunks sent since the last call, each as the snapshot's last entry and the chunk's offset.
 fn take_sent_chunks(leader: &mut NodeUnderTest) -> Vec<(EntryId, u64)> {
-    let output = leader.take_sent().into_iter();
+    let output = leader.take_sent_messages().into_iter();
     output
         .filter_map(|(_, body)| match body {
             Body::Snapshot(chunk) => Some((chunk.meta.last, chunk.offset)),

@@ -1,9 +1,9 @@
-//! At the end, every member has every acknowledged write, and all members are equal (design, "The simulator": the phase
-//! without faults).
+//! After the fault-free final phase, every member has every acknowledged write, and all members have the same
+//! state.
 
 use raft::Index;
 
-use super::super::machine::Machine;
+use super::super::state_machine::StateMachine;
 use super::state_machine_safety::History;
 use super::{CheckResult, Violation};
 
@@ -13,7 +13,7 @@ pub(crate) fn check(
     history: &History,
     reported: Index,
     member: raft::NodeId,
-    machine: &Machine,
+    machine: &StateMachine,
 ) -> CheckResult {
     let applied = machine.applied.id.index;
     if applied < reported || applied != history.last_index() {

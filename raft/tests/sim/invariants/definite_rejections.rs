@@ -1,15 +1,14 @@
-//! A rejection is definite (design, R19: "overload definite and bounded"): an operation that was rejected and not
-//! retried never takes effect.
+//! A rejection is definitive: an operation that was rejected and not retried never takes effect.
 
-use super::{CheckResult, Violation, WordMap};
+use super::{CheckResult, Violation, IntegerMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct DefiniteRejections {
-    refused: WordMap<u64, ()>,
+    refused: IntegerMap<u64, ()>,
 }
 
 impl DefiniteRejections {
-    /// Records that the client received a definite rejection of the operation.
+    /// Records that the client received a definitive rejection of the operation.
     pub(crate) fn record_rejection(&mut self, stamp: u64, took_effect: bool) -> CheckResult {
         self.refused.insert(stamp, ());
         if took_effect {
@@ -19,7 +18,7 @@ impl DefiniteRejections {
         }
     }
 
-    /// Checks an operation that took effect.
+    /// Checks that an applied operation was not reported to its client as rejected.
     pub(crate) fn check_applied_operation(&self, stamp: u64) -> CheckResult {
         if self.refused.contains_key(&stamp) {
             report_violation(stamp)

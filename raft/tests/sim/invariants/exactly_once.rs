@@ -1,20 +1,20 @@
-//! An operation takes effect at most once, however often it was sent (R16, R17), and an acknowledged operation has
-//! taken effect (R48; thesis §6.3).
+//! An operation takes effect at most once, however often it was sent (see `Bug::R16`), and an acknowledged operation
+//! has taken effect (Raft thesis §6.3).
 
 use raft::Index;
 
-use super::super::machine::ApplyOutcome;
-use super::{CheckResult, Violation, WordMap};
+use super::super::state_machine::ApplyOutcome;
+use super::{CheckResult, Violation, IntegerMap};
 
 #[derive(Debug, Default)]
 pub(crate) struct ExactlyOnce {
     /// Index at which each client write took effect, by its unique ID (`stamp`).
-    effects: WordMap<u64, Index>,
+    effects: IntegerMap<u64, Index>,
 }
 
 impl ExactlyOnce {
-    /// Records the outcome of the first application of an index. [`super::state_machine_safety`] ensures that later
-    /// ones are identical.
+    /// Records the outcome when an entry is first applied on any node. [`super::state_machine_safety`]
+    /// ensures that the other nodes get the same outcome.
     pub(crate) fn record_applied_outcome(&mut self, index: Index, outcome: ApplyOutcome) -> CheckResult {
         let ApplyOutcome::Written { op, stamp, .. } = outcome else {
             return Ok(());
@@ -28,7 +28,7 @@ impl ExactlyOnce {
         }
     }
 
-    /// Checks an operation that is being acknowledged to its client.
+    /// Checks that an operation has taken effect before it is acknowledged to its client.
     pub(crate) fn check_acknowledged(&self, stamp: u64) -> CheckResult {
         if self.effects.contains_key(&stamp) {
             return Ok(());

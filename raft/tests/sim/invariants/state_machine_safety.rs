@@ -1,15 +1,15 @@
-//! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index. Also checks
-//! determinism (R16, R49): state machines that have applied the same entries are identical.
+//! State Machine Safety (Raft paper, figure 3; §5.4.3): no two nodes apply different entries at an index.
+//! Also checks determinism (see `Bug::R16`): state machines that have applied the same entries are identical.
 
 use raft::{Entry, EntryId, Index, LogBase, Term};
 
-use super::super::machine::Machine;
+use super::super::state_machine::StateMachine;
 use super::{CheckResult, Violation};
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct CommittedEntry {
     pub(crate) at: LogBase,
-    /// The term of the node that applied it first; the commit happened in this term or before.
+    /// The term of the node that applied the entry first; the commit happened in this term or before.
     pub(crate) seen_in: Term,
     fingerprint: u64,
 }
@@ -36,7 +36,7 @@ impl History {
     pub(crate) fn record_applied_entry(
         &mut self,
         entry: &Entry,
-        machine: &Machine,
+        machine: &StateMachine,
         term: Term,
     ) -> Result<bool, Violation> {
         let at = LogBase {
@@ -45,7 +45,7 @@ impl History {
         };
         let fingerprint = fingerprint(machine);
         match self.get(entry.index()) {
-            Some(first) => check_matches_first_application(*first, at, fingerprint).map(|()| false),
+            Some(first) => check_state_matches_history(*first, at, fingerprint).map(|()| false),
             None => {
                 if entry.index() != self.last_index().next() {
                     let text = format!("index {} is applied after {}", entry.index(), self.last_index());
@@ -61,13 +61,13 @@ impl History {
         }
     }
 
-    /// Checks a state that a node has loaded from a snapshot or recovered from disk.
-    pub(crate) fn check_loaded_state(&self, machine: &Machine) -> CheckResult {
+    /// Checks that a state loaded from a snapshot or recovered from disk matches the committed history.
+    pub(crate) fn check_loaded_state(&self, machine: &StateMachine) -> CheckResult {
         if machine.applied.id == EntryId::default() {
             return Ok(());
         }
         match self.get(machine.applied.id.index) {
-            Some(first) => check_matches_first_application(*first, machine.applied, fingerprint(machine)),
+            Some(first) => check_state_matches_history(*first, machine.applied, fingerprint(machine)),
             None => Err(Violation::new(
                 "state_machine_safety",
                 format!(
@@ -79,7 +79,7 @@ impl History {
     }
 }
 
-fn check_matches_first_application(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
+fn check_state_matches_history(first: CommittedEntry, at: LogBase, fingerprint: u64) -> CheckResult {
     if first.at != at {
         let text = format!(
             "index {}: {:?} was applied, now {:?}",
@@ -94,7 +94,7 @@ fn check_matches_first_application(first: CommittedEntry, at: LogBase, fingerpri
     Ok(())
 }
 
-fn fingerprint(machine: &Machine) -> u64 {
+fn fingerprint(machine: &StateMachine) -> u64 {
     machine.versions.iter().fold(machine.digest, |hash, version| {
         hash.rotate_left(11).wrapping_add(*version)
     })

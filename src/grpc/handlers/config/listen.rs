@@ -20,7 +20,7 @@ use crate::grpc::guard::{self, PermissionCheck};
 use crate::grpc::permissions::ClientPermissions;
 use crate::service::Services;
 use crate::service::access::AccessRequirement;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::clients::Clients;
 use crate::service::config::ServedVersion;
 use crate::service::config::listen::ListenedConfig;
@@ -35,7 +35,8 @@ use engine::error::Error;
 /// (nacos-protocol.md, "Pushes").
 const ACK_TIMEOUT: Duration = Duration::from_secs(3);
 
-/// The response borrows from the changed configs, which live only as long as the handler.
+/// The handler entry for listen requests. Its response borrows from the changed configs, which live only as
+/// long as the handler.
 pub(super) const ROWS: &[HandlerEntry] = &[HandlerEntry {
     name: ConfigBatchListenRequest::TYPE,
     run: listen,
@@ -49,8 +50,8 @@ fn listen(call: Call) -> BoxFuture<'static, EncodedResponse> {
         };
         let id = request.request_id.clone();
         let changed = find_changed_configs(&call, &request).await;
-        let answer = changed.as_deref().map(render).map_err(Clone::clone);
-        EncodedResponse::from_result(answer, id)
+        let response = changed.as_deref().map(listen_response).map_err(Clone::clone);
+        EncodedResponse::from_result(response, id)
     })
 }
 
@@ -70,20 +71,20 @@ async fn find_changed_configs(
         return Ok(Vec::new());
     }
     // The Python SDK repeats its listen request every 5 s, and sends no health checks while it does.
-    call.check_not_evacuated()?;
-    let rights = call.client_permissions();
-    if !rights.is_authenticated() {
+    call.check_not_asked_to_reconnect()?;
+    let permissions = call.client_permissions();
+    if !permissions.is_authenticated() {
         admitted.clone()?;
     }
     let may_read =
-        |entry: &ListenedConfig| rights.satisfies_requirement(&config_read_requirement(&entry.key));
+        |entry: &ListenedConfig| permissions.has_permission(&config_read_permission(&entry.key));
     let (allowed, withheld): (Vec<_>, Vec<_>) = entries?.into_iter().partition(may_read);
     let listening = ConfigListenerState::get_or_create(&call.client, &call.gateway, client_tag(call))
         .ok_or(Failure::unregistered())?;
     if !withheld.is_empty() {
         let watch = &listening.watch;
         watch
-            .withhold(withheld)
+            .record_denied_configs(withheld)
             .map_err(|full| Error::Overloaded(full.to_string()))?;
         call.connections().record_withheld_pushes(&call.client);
         if admitted.is_ok() {
@@ -99,7 +100,7 @@ async fn find_changed_configs(
 }
 
 /// The permission required to be notified of a config.
-fn config_read_requirement(key: &ConfigKey) -> AccessRequirement<'_> {
+fn config_read_permission(key: &ConfigKey) -> AccessRequirement<'_> {
     AccessRequirement::Resource(Resource::config(key), Action::Read)
 }
 
@@ -111,9 +112,9 @@ fn parse_listened_config(context: &ListenContext<'_>) -> Result<ListenedConfig, 
     )?)
 }
 
-/// The tenant must be present and spelled as in the request: SDKs use it as a cache key, and the Rust SDK cannot parse
-/// a response without it.
-fn render(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
+/// Builds the list of changed configs. The tenant must be present and spelled as in the request: SDKs use it
+/// as a cache key, and the Rust SDK cannot parse a response without it.
+fn listen_response(changed: &[ListenedConfig]) -> ConfigChangeBatchListenResponse<'_> {
     let changed = changed.iter().map(|entry| ChangedKey {
         group: entry.key.group().into(),
         data_id: entry.key.data_id().into(),
@@ -140,8 +141,8 @@ pub(super) fn record_received_version(call: &Call, key: &ConfigKey, reading: &Se
 
 /// Called when a client has registered. Some SDKs send their listen requests only after a delay; until then, such a
 /// client is notified of all changes.
-pub(in crate::grpc) fn expect_listeners(client: &Arc<Client>, gateway: &Gateway) {
-    if listener_info(client, None).reports_configs_late() {
+pub(in crate::grpc) fn notify_all_until_first_listen(client: &Arc<Client>, gateway: &Gateway) {
+    if listener_info(client, None).delays_listen_requests() {
         let tag = client.setup.label(TAG_HEADER).filter(|tag| !tag.is_empty());
         // `None` if the client has already disconnected.
         drop(ConfigListenerState::get_or_create(client, gateway, tag));
@@ -167,16 +168,16 @@ pub(in crate::grpc) fn trigger_reconnect(client: &Client) {
     });
 }
 
-/// Withholds configs that the client may not read, and resumes notifications for those that it may.
+/// Suspends notifications for configs that the client may not read, and resumes the permitted ones.
 pub(in crate::grpc) fn recheck_listener_permissions(
     client: &Client,
     gateway: &Gateway,
-    rights: &ClientPermissions<'_>,
-) -> PermissionReview {
+    permissions: &ClientPermissions<'_>,
+) -> PermissionRecheckCounts {
     let Some(listening) = client.find_extension::<ConfigListenerState>() else {
-        return PermissionReview::default();
+        return PermissionRecheckCounts::default();
     };
-    let mut may_read = |key: &ConfigKey| rights.satisfies_requirement(&config_read_requirement(key));
+    let mut may_read = |key: &ConfigKey| permissions.has_permission(&config_read_permission(key));
     gateway
         .services()
         .configs
@@ -190,7 +191,7 @@ pub(in crate::grpc) fn listens_to_forbidden_config(client: &Client, check: &mut 
         .map(|listening| listening.watch.keys());
     keys.into_iter()
         .flatten()
-        .any(|key| check(config_read_requirement(&key)).is_err())
+        .any(|key| check(config_read_permission(&key)).is_err())
 }
 
 fn listener_info<'a>(client: &'a Client, tag: Option<&'a str>) -> ListenerInfo<'a> {
@@ -218,7 +219,7 @@ struct ConfigListenerState {
 impl Drop for ConfigListenerState {
     fn drop(&mut self) {
         self.clients
-            .departures
+            .recent_disconnects
             .record(&self.ip, Vec::new(), self.watch.keys());
     }
 }
@@ -231,7 +232,7 @@ impl ConfigListenerState {
         gateway: &Gateway,
         tag: Option<&str>,
     ) -> Option<Arc<ConfigListenerState>> {
-        client.extension(|| {
+        client.get_or_init_extension(|| {
             let services = Arc::clone(gateway.services());
             let watch = Arc::new(services.configs.open_watch(&listener_info(client, tag)));
             let (alive, gone) = oneshot::channel::<Infallible>();
@@ -240,7 +241,7 @@ impl ConfigListenerState {
                 services: Arc::clone(&services),
             };
             let watched = Arc::clone(&watch);
-            gateway.stopping.spawn_while_running(async move {
+            gateway.stopping.spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
                     unresponsive = services.configs.run_notifier(&watched, &pusher) => {
@@ -271,8 +272,8 @@ impl ConfigPusher for ConfigStreamPusher {
     /// to a minute after a reconnect, and are notified of changes until then. A notification contains only the name of
     /// a config.
     fn may_notify(&self, key: &ConfigKey) -> bool {
-        let rights = ClientPermissions::for_client(Some(&self.services.access), &self.client);
-        !rights.is_authenticated() || rights.satisfies_requirement(&config_read_requirement(key))
+        let permissions = ClientPermissions::for_client(Some(&self.services.access), &self.client);
+        !permissions.is_authenticated() || permissions.has_permission(&config_read_permission(key))
     }
 
     fn send_notification(&self, notice: ConfigNotification<'_>) -> impl Future<Output = bool> + Send + use<> {

@@ -18,7 +18,7 @@ use crate::grpc::dispatch::{Call, Failure};
 use crate::grpc::push::PushError;
 use crate::service::clients::Clients;
 use crate::service::naming::client::{NamingClient, NamingClientInfo};
-use crate::service::naming::proxied::ProxiedClients;
+use crate::service::naming::proxied_clients::ProxiedClients;
 use crate::service::naming::watch::NamingPusher;
 use engine::shared_json::SharedJson;
 
@@ -31,7 +31,8 @@ pub(in crate::grpc::handlers) struct NamingClientState {
     clients: Arc<Clients>,
     /// The address that the client reports.
     ip: Box<str>,
-    /// The proxy and its address, if the connection comes from a configured proxy.
+    /// The tracker of proxied clients and the proxy's address, if the connection comes from a configured
+    /// proxy.
     proxy: Option<(Arc<ProxiedClients>, IpAddr)>,
     /// Dropping this ends the task that serves the client.
     _alive: oneshot::Sender<Infallible>,
@@ -42,7 +43,7 @@ impl Drop for NamingClientState {
     /// connection closes.
     fn drop(&mut self) {
         self.clients
-            .departures
+            .recent_disconnects
             .record(&self.ip, self.client.registered_services(), Vec::new());
         match &self.proxy {
             Some((proxied, address)) => self.client.on_proxy_disconnect(proxied, *address),
@@ -56,7 +57,7 @@ impl NamingClientState {
     /// serves the client.
     pub(in crate::grpc::handlers) fn get_or_create(call: &Call) -> Result<Arc<NamingClientState>, Failure> {
         let client = &call.client;
-        let connected = client.extension(|| {
+        let connected = client.get_or_init_extension(|| {
             let naming = Arc::new(
                 call.services()
                     .naming
@@ -69,10 +70,10 @@ impl NamingClientState {
                 NamingStreamPusher(Arc::clone(client)),
             );
             let served = Arc::clone(&naming);
-            call.tasks().spawn_while_running(async move {
+            call.shutdown_signal().spawn_until_shutdown(async move {
                 tokio::select! {
                     _ = gone => {}
-                    () = services.naming.subscribers.serve(&served, &pusher) => {}
+                    () = services.naming.subscribers.run_push_loop(&served, &pusher) => {}
                 }
             });
             let (proxied, address) = (&call.services().naming.proxied, client.remote.ip().to_canonical());
@@ -122,8 +123,8 @@ impl NamingPusher for NamingStreamPusher {
             match asked.await {
                 // An error sent by the client also proves that it is alive.
                 Ok(()) | Err(PushError::Refused { .. }) => true,
-                Err(PushError::Busy | PushError::Gone) => false,
-                Err(PushError::Late) => {
+                Err(PushError::Busy | PushError::Disconnected) => false,
+                Err(PushError::TimedOut) => {
                     tracing::info!(id = %client.id, "closed the connection of an unresponsive client that another node reported as disconnected");
                     client.close();
                     false

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use raft::{Change, EntryId, Member, NodeId, Refusal};
 
-use super::{AttachedRaftCore, Peers};
+use super::{AttachedRaftCore, PeerHandler};
 use engine::clock;
 use engine::cluster::{CallRejectionReason, CallReply, MembershipChange, PeerIdentity};
 use engine::consensus::{Handle, NodeStatus};
@@ -17,11 +17,11 @@ const CHANGE_TIMEOUT: Duration = Duration::from_secs(10);
 /// unresponsive member as active (an election timeout, 0.5 s).
 const LIVENESS_SETTLE_DELAY: Duration = Duration::from_millis(700);
 
-/// Timeout for transferring leadership. The core gives up after an election timeout (0.5 s), and the transfer can be
-/// requested again.
+/// Timeout for transferring leadership. The Raft core gives up after an election timeout (0.5 s), and the
+/// transfer can be requested again.
 const LEADER_TRANSFER_TIMEOUT: Duration = Duration::from_secs(2);
 
-impl Peers {
+impl PeerHandler {
     pub(super) async fn transfer_leadership(&self, handle: &Handle, to: Option<NodeId>) -> CallReply {
         let status = handle.status();
         if status.leads() && to == Some(status.identity.id) {
@@ -29,7 +29,7 @@ impl Peers {
         }
         match handle.transfer(to, clock::now() + LEADER_TRANSFER_TIMEOUT).await {
             Ok(()) => self.membership_changed_reply(handle, None),
-            Err(refusal) => rejection_reply(handle, refusal),
+            Err(rejection) => rejection_reply(handle, rejection),
         }
     }
 
@@ -42,9 +42,9 @@ impl Peers {
             return CallReply::rejection(CallRejectionReason::NotAllowed, sentence);
         }
         let change = match status.raft.configuration.members.get(&member.id) {
-            // The member may have been added by a change that is not committed yet. A node that gets a success response
-            // does not retry, so the change is proposed anyway: the core returns the pending change, and its commit is
-            // awaited.
+            // The member may have been added by a change that is not committed yet. A node that gets a
+            // success response does not retry, so the change is proposed anyway: the Raft core returns the
+            // pending change, and its commit is awaited.
             Some(known) if *known == member => Change::Add(member),
             Some(known) if known.incarnation == member.incarnation => Change::Readdress(member),
             Some(_) => {
@@ -110,7 +110,7 @@ impl Peers {
         }
         let at = match handle.change(change.clone()).await {
             Ok(at) => at,
-            Err(refusal) => return rejection_reply(handle, refusal),
+            Err(rejection) => return rejection_reply(handle, rejection),
         };
         let applied = handle.wait_applied(at.index, clock::now() + CHANGE_TIMEOUT).await;
         let obstacle = match applied {
@@ -119,7 +119,7 @@ impl Peers {
             // different entry at this index. Since this node may have lost and regained leadership, the membership must
             // contain the change as well.
             Ok(())
-                if is_leader_since_entry(&handle.status(), at)
+                if has_led_since_entry(&handle.status(), at)
                     && membership_includes_change(&handle.status(), &change) =>
             {
                 return self.membership_changed_reply(handle, Some(at));
@@ -142,11 +142,11 @@ impl Peers {
     }
 }
 
-/// Reasons why a node may not join.
+/// Checks that can reject a node's request to join the cluster.
 impl AttachedRaftCore {
-    /// A joining node gets all password hashes and the secret that signs tokens. So if these exist, a single node
-    /// without a cluster token lets no other node join.
-    pub(super) fn secrets_rejection(&self, member: &Member) -> Option<String> {
+    /// A joining node gets all password hashes and the secret that signs tokens. A standalone node that has
+    /// such secrets but no cluster token therefore rejects joins.
+    pub(super) fn missing_token_rejection(&self, member: &Member) -> Option<String> {
         let status = self.handle.status();
         let members = &status.raft.configuration.members;
         let is_open = self.has_token || members.len() > 1 || members.contains_key(&member.id);
@@ -169,7 +169,7 @@ pub(super) fn feature_level_rejection(level: u32, from: &PeerIdentity) -> Option
     })
 }
 
-fn is_leader_since_entry(status: &NodeStatus, at: EntryId) -> bool {
+fn has_led_since_entry(status: &NodeStatus, at: EntryId) -> bool {
     status.leads() && status.raft.term >= at.term
 }
 
@@ -204,7 +204,7 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     let (well, silent): (Vec<NodeId>, Vec<NodeId>) = staying.copied().partition(|voter| is_well(*voter));
     let majority = (well.len() + silent.len()) / 2 + 1;
     if well.len() >= majority || silent.is_empty() {
-        // If there are no other voters, the core rejects the change with its own reason.
+        // If there are no other voters, the Raft core rejects the change with its own reason.
         return None;
     }
     let silent: Vec<String> = silent.iter().map(ToString::to_string).collect();
@@ -215,38 +215,41 @@ fn quorum_loss_reason(status: &NodeStatus, id: NodeId) -> Option<String> {
     ))
 }
 
-fn rejection_reply(handle: &Handle, refusal: Refusal) -> CallReply {
-    match refusal {
+fn rejection_reply(handle: &Handle, rejection: Refusal) -> CallReply {
+    match rejection {
         Refusal::NotLeader(_) | Refusal::NoLeader => not_leader_reply(&handle.status()),
         Refusal::ChangeInProgress
         | Refusal::TermNotCommitted
         | Refusal::Transferring
-        | Refusal::Overloaded => {
-            CallReply::rejection(CallRejectionReason::Unavailable, format!("{refusal}: try again"))
-        }
+        | Refusal::Overloaded => CallReply::rejection(
+            CallRejectionReason::Unavailable,
+            format!("{rejection}: try again"),
+        ),
         _ => CallReply::rejection(
-            CallRejectionReason::Core(refusal),
-            format!("{refusal}{}", rejection_advice(refusal)),
+            CallRejectionReason::Core(rejection),
+            match rejection_advice(rejection) {
+                Some(advice) => format!("{rejection}: {advice}"),
+                None => rejection.to_string(),
+            },
         ),
     }
 }
 
-/// Advice for the operator after a permanent rejection.
-fn rejection_advice(refusal: Refusal) -> &'static str {
-    match refusal {
-        Refusal::LastVoter => ": to shut down the cluster, stop the node",
+/// Advice for the operator after the Raft core has permanently rejected a membership change or leadership
+/// transfer.
+fn rejection_advice(rejection: Refusal) -> Option<&'static str> {
+    Some(match rejection {
+        Refusal::LastVoter => "to shut down the cluster, stop the node",
         Refusal::CannotLead(_) => {
-            " (no other voter responds, or it is a learner, may have lost data, is low on disk space or is far \
-             behind): see `rnacos cluster status`"
+            "no other voter responds, or the target node is a learner, may have lost data, is low on disk \
+             space or is far behind; see `rnacos cluster status`"
         }
-        Refusal::UnknownMember(_) => ": see `rnacos cluster status`",
-        Refusal::AddressTaken(_) => {
-            ": give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node"
-        }
-        Refusal::LowOnSpace => ": free up space on the data volumes",
-        Refusal::TooLarge => ": a cluster can have at most 64 members, and an address at most 512 bytes",
-        _ => "",
-    }
+        Refusal::UnknownMember(_) => "see `rnacos cluster status`",
+        Refusal::AddressTaken(_) => "give each node a unique RNACOS_RAFT_NODE_ADDR, or remove the other node",
+        Refusal::LowOnSpace => "free up space on the data volumes",
+        Refusal::TooLarge => "a cluster can have at most 64 members, and an address at most 512 bytes",
+        _ => return None,
+    })
 }
 
 fn not_leader_reply(status: &NodeStatus) -> CallReply {

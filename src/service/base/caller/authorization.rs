@@ -1,10 +1,10 @@
-//! The access data against which a request was checked, and whether its writes are still allowed after that data
-//! changes.
+//! The access control data against which a request was checked, and whether its writes are still allowed
+//! after that data changes.
 //!
-//! A node checks permissions against its own state, which may be stale. Each write therefore carries the revision of
-//! the access data that was checked, and the state machine rejects the write if that revision is outdated. By then the
-//! proposer has caught up. It compares the two revisions for this caller, and proposes again unless the caller has lost
-//! access.
+//! A node checks permissions against its own state, which may be stale. Each write therefore carries the
+//! revision of the access control data that was checked, and the state machine rejects the write if that
+//! revision is outdated. By then the proposer has caught up. It compares the two revisions for this caller,
+//! and proposes again unless the caller has lost access.
 
 use std::sync::Arc;
 
@@ -27,7 +27,7 @@ pub enum LoginRequirement {
 }
 
 impl LoginRequirement {
-    /// Whether a login is required with this access data.
+    /// Whether a login is required with this access control data.
     pub fn is_required(self, directory: &Directory) -> bool {
         match self {
             LoginRequirement::Never => false,
@@ -41,7 +41,7 @@ impl LoginRequirement {
 /// The access control data against which a write request was authorized.
 #[derive(Clone, Debug)]
 pub struct Authorization {
-    /// The access data that the request was checked against.
+    /// The access control data that the request was checked against.
     pub(in crate::service) directory: Arc<Directory>,
     pub(in crate::service) requirement: LoginRequirement,
     /// Whether the request had a password instead of a token.
@@ -49,14 +49,14 @@ pub struct Authorization {
 }
 
 impl Authorization {
-    /// Checks that `who` may still write `command` under the access data `now`.
+    /// Checks that `identity` may still write `command` under the access control data `now`.
     ///
     /// # Errors
     /// `Denied` if the login or the permission was revoked. `Unavailable` if the caller has lost a permission, and only
     /// a new request can determine whether the command needs it.
     pub(in crate::service) fn recheck_write(
         &self,
-        who: &Identity,
+        identity: &Identity,
         command: &Command,
         now: &Directory,
     ) -> Result<()> {
@@ -64,13 +64,16 @@ impl Authorization {
         if now.revision() == checked.revision() || !self.requirement.is_required(now) {
             return Ok(());
         }
-        self.recheck_login(who, now)?;
+        self.recheck_login(identity, now)?;
         let (before, after) = (
             Permissions {
-                who,
+                identity,
                 directory: checked,
             },
-            Permissions { who, directory: now },
+            Permissions {
+                identity,
+                directory: now,
+            },
         );
         if after.is_administrator() || (self.requirement.is_required(checked) && after.is_superset(&before)) {
             return Ok(());
@@ -89,10 +92,10 @@ impl Authorization {
 
     fn recheck_login(&self, who: &Identity, now: &Directory) -> std::result::Result<(), AccessDenied> {
         match who {
-            Identity::Server | Identity::Machine | Identity::Follower => Ok(()),
-            Identity::Nobody => Err(AccessDenied::NoUser),
-            Identity::Program(program) if program.is_locked(now) => Err(AccessDenied::Locked),
-            Identity::Program(_) => Ok(()),
+            Identity::Server | Identity::LocalCli | Identity::RegistrySync => Ok(()),
+            Identity::Anonymous => Err(AccessDenied::NoUser),
+            Identity::OidcClient(program) if program.is_locked(now) => Err(AccessDenied::Locked),
+            Identity::OidcClient(_) => Ok(()),
             Identity::Token(name) => match (
                 self.directory.token_by_user_name(name),
                 now.token_by_user_name(name),
@@ -119,15 +122,15 @@ impl Authorization {
     }
 }
 
-/// The permissions of a caller under one revision of the access data.
+/// The permissions of a caller under one revision of the access control data.
 struct Permissions<'a> {
-    who: &'a Identity,
+    identity: &'a Identity,
     directory: &'a Directory,
 }
 
 impl Permissions<'_> {
     fn roles(&self) -> impl Iterator<Item = &str> {
-        self.who.roles(self.directory)
+        self.identity.roles(self.directory)
     }
 
     fn is_administrator(&self) -> bool {
@@ -142,7 +145,8 @@ impl Permissions<'_> {
         })
     }
 
-    /// Whether the resources of a command may be written. `None` if the command alone does not determine them.
+    /// Whether the caller may write all resources that a Raft command changes. `None` if they cannot be
+    /// derived from the command.
     fn permits_command(&self, command: &Command) -> Option<bool> {
         let may_write = |resource| {
             self.directory
@@ -162,7 +166,7 @@ impl Permissions<'_> {
             ) => may_write(Resource::service(service)),
             Command::Lock(edit) => may_write(Resource {
                 name: Some(&edit.lock_key()?.name),
-                ..Resource::all(Kind::Lock, "")
+                ..Resource::all_in_namespace(Kind::Lock, "")
             }),
             _ => return None,
         })
@@ -224,7 +228,7 @@ mod tests {
         }
     }
 
-    fn set_password(keep_tokens: bool) -> DirectoryEdit {
+    fn set_password_edit(keep_tokens: bool) -> DirectoryEdit {
         DirectoryEdit::SetPassword {
             user: "bob".into(),
             password: PasswordHash::from_stored_hash("new"),
@@ -241,7 +245,8 @@ mod tests {
         )))
     }
 
-    /// The result for bob, who may write in `dev` and `prod`, if these edits are ordered before his command.
+    /// Rechecks a write by the test user bob, who may write in `dev` and `prod`, after applying the given
+    /// access edits.
     fn recheck_write(edits: Vec<DirectoryEdit>, command: &Command, by_password: bool) -> Result<()> {
         let setup = [
             create_user_edit("bob"),
@@ -264,7 +269,7 @@ mod tests {
             create_user_edit("ann"),
             permission_edit("test:*:*", true),
             permission_edit("prod:*:*", false),
-            set_password(true),
+            set_password_edit(true),
         ] {
             assert_eq!(
                 recheck_write(vec![edit.clone()], &publish_command(), false),
@@ -284,7 +289,7 @@ mod tests {
                 user: "bob".into(),
                 locked: true,
             }],
-            vec![set_password(false)],
+            vec![set_password_edit(false)],
             vec![DirectoryEdit::Unbind {
                 role: "dev".into(),
                 user: "bob".into(),
@@ -296,13 +301,13 @@ mod tests {
             assert!(matches!(result, Err(Error::Denied(_))), "{edits:?}: {result:?}");
         }
         assert_eq!(
-            recheck_write(vec![set_password(true)], &publish_command(), true),
+            recheck_write(vec![set_password_edit(true)], &publish_command(), true),
             Err(AccessDenied::NoUser.into())
         );
     }
 
     #[test]
-    fn other_commands_must_be_retried_after_any_lost_permission() {
+    fn namespace_deletion_must_be_retried_after_permission_loss() {
         let command = Command::NamespaceDelete(NamespaceId::new("dev"));
         assert_eq!(
             recheck_write(vec![create_user_edit("ann")], &command, false),
@@ -321,7 +326,7 @@ mod tests {
         };
         let confirm = |edit| {
             authorization.recheck_write(
-                &Identity::Nobody,
+                &Identity::Anonymous,
                 &publish_command(),
                 &apply_edits(&Directory::default(), [edit]),
             )

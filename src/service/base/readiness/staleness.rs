@@ -8,11 +8,12 @@ use std::time::Duration;
 use raft::{Index, NodeId};
 use tokio::time::Instant;
 
-/// Time for which a condition must be observed. The first observation comes up to a second after the condition begins.
+/// Time for which lag or isolation must persist before it is reported. The first observation comes up to a
+/// second after the condition begins.
 const CONDITION_DURATION_MIN: Duration = Duration::from_secs(4);
 
-/// Minimum number of observations of a condition. After a pause of the entire process, two observations can be far
-/// apart.
+/// Minimum number of observations before lag or isolation is reported. After a pause of the entire process,
+/// two observations can be far apart.
 const OBSERVATIONS_MIN: u32 = 3;
 
 /// Why the state of a node may be stale.
@@ -32,7 +33,7 @@ pub(crate) enum Staleness {
 
 /// The result of one round of status requests to the peers.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Observation {
+pub(crate) struct PeerObservation {
     /// The applied index of this node, read after the responses.
     pub(crate) applied: Index,
     pub(crate) has_leader: bool,
@@ -40,29 +41,30 @@ pub(crate) struct Observation {
     pub(crate) best_peer: Option<(NodeId, Index)>,
 }
 
-/// Turns observations into a [`Staleness`].
+/// Derives this node's [`Staleness`] from periodic status responses of its peers.
 #[derive(Debug, Default)]
-pub(crate) struct Detector {
+pub(crate) struct StalenessDetector {
     staleness: Staleness,
     /// Applied index of the previous observation.
     applied: Index,
-    /// Index that a peer had when this node was last stuck. The node is current again when it has applied it.
+    /// A peer's applied index when this node last stalled. This node is up to date again once it reaches that
+    /// index.
     target: Index,
-    stuck: Streak,
-    leaderless: Streak,
+    stuck: ConditionStreak,
+    leaderless: ConditionStreak,
     /// Consecutive observations without a leader and without an up-to-date peer.
-    abandoned: Streak,
+    abandoned: ConditionStreak,
 }
 
-impl Detector {
-    /// Processes the observation of a round.
-    pub(crate) fn observe(&mut self, now: Instant, seen: Observation) -> Staleness {
+impl StalenessDetector {
+    /// Updates the staleness from one round of peer status responses.
+    pub(crate) fn observe(&mut self, now: Instant, seen: PeerObservation) -> Staleness {
         let ahead = seen
             .best_peer
             .map(|(_, index)| index)
             .filter(|index| *index > seen.applied);
         if std::mem::replace(&mut self.applied, seen.applied) != seen.applied {
-            self.stuck = Streak::default();
+            self.stuck = ConditionStreak::default();
         }
         let is_stuck = self.stuck.record_and_check_duration(now, ahead.is_some());
         let is_leaderless = self.leaderless.record_and_check_duration(now, !seen.has_leader);
@@ -72,7 +74,7 @@ impl Detector {
         if is_stuck {
             self.target = ahead.unwrap_or_default();
         } else if ahead.is_none() && seen.best_peer.is_some() {
-            // A cluster that was restored or forced may never reach the target.
+            // After a restore or a forced recovery, the cluster may never reach the target index.
             self.target = Index(0);
         }
         self.staleness = match (seen.applied < self.target, self.staleness) {
@@ -88,9 +90,9 @@ impl Detector {
 
 /// Consecutive observations of a condition: the time of the first one, and their number.
 #[derive(Debug, Default)]
-struct Streak(Option<(Instant, u32)>);
+struct ConditionStreak(Option<(Instant, u32)>);
 
-impl Streak {
+impl ConditionStreak {
     /// Records an observation. Returns whether the condition has lasted long enough.
     fn record_and_check_duration(&mut self, now: Instant, holds: bool) -> bool {
         let (since, count) = self.0.unwrap_or((now, 0));
@@ -104,20 +106,20 @@ impl Streak {
 mod tests {
     use super::*;
 
-    struct Node {
-        detector: Detector,
+    struct SimulatedNode {
+        detector: StalenessDetector,
         now: Instant,
     }
 
-    impl Node {
-        fn new() -> Node {
-            Node {
-                detector: Detector::default(),
+    impl SimulatedNode {
+        fn new() -> SimulatedNode {
+            SimulatedNode {
+                detector: StalenessDetector::default(),
                 now: engine::clock::now(),
             }
         }
 
-        /// The result after the same observation in each of these seconds.
+        /// Feeds the detector the same observation once per second, and returns the final result.
         fn observe_for_seconds(
             &mut self,
             seconds: u32,
@@ -126,7 +128,7 @@ mod tests {
             peer: Option<u64>,
         ) -> Staleness {
             let best_peer = peer.map(|index| (NodeId(2), Index(index)));
-            let seen = Observation {
+            let seen = PeerObservation {
                 applied: Index(applied),
                 has_leader,
                 best_peer,
@@ -141,7 +143,7 @@ mod tests {
 
     #[test]
     fn node_without_progress_lags_until_caught_up() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         assert_eq!(node.observe_for_seconds(4, 10, true, Some(20)), Staleness::None);
         assert_eq!(
             node.observe_for_seconds(1, 10, true, Some(20)),
@@ -156,8 +158,8 @@ mod tests {
     }
 
     #[test]
-    fn slow_node_is_current() {
-        let mut node = Node::new();
+    fn slow_node_is_not_reported_as_lagging() {
+        let mut node = SimulatedNode::new();
         for step in 1..50 {
             assert_eq!(
                 node.observe_for_seconds(3, step, true, Some(step * 1_000)),
@@ -168,14 +170,14 @@ mod tests {
 
     #[test]
     fn first_write_after_idle_hour_is_not_lag() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(3_600, 10, true, Some(10));
         assert_eq!(node.observe_for_seconds(1, 10, true, Some(11)), Staleness::None);
     }
 
     #[test]
     fn process_pause_is_not_lag() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(1, 10, true, Some(11));
         node.now += Duration::from_secs(60);
         assert_eq!(node.observe_for_seconds(1, 10, true, Some(500)), Staleness::None);
@@ -183,7 +185,7 @@ mod tests {
 
     #[test]
     fn leaderless_node_is_isolated_unless_peer_is_ahead() {
-        let mut node = Node::new();
+        let mut node = SimulatedNode::new();
         assert_eq!(node.observe_for_seconds(4, 10, false, None), Staleness::None);
         assert_eq!(node.observe_for_seconds(1, 10, false, None), Staleness::Isolated);
         assert_eq!(
@@ -198,8 +200,8 @@ mod tests {
     }
 
     #[test]
-    fn lagging_node_serves_again_when_no_better_node_is_left() {
-        let mut node = Node::new();
+    fn lagging_node_serves_again_without_up_to_date_peer() {
+        let mut node = SimulatedNode::new();
         node.observe_for_seconds(5, 10, true, Some(20));
         assert_eq!(node.observe_for_seconds(2, 10, false, None), Staleness::Lagging);
         assert_eq!(

@@ -10,23 +10,23 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use raft::{Boot, Configuration, Conflict, Incarnation, Index, NodeId};
 
-use domain::state::DigestPoint;
+use domain::state::DigestAtIndex;
 use engine::cluster::Divergence;
 
-/// Digests reported by a member.
+/// State digests reported by a member.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(super) struct MemberDigests {
     /// Identifies the member's current process run. Entries that it reported before a restart may have been lost.
     pub(super) boot: Boot,
     /// Version of the digest algorithm. Only digests of the same version can be compared.
-    pub(super) definition: u32,
+    pub(super) digest_version: u32,
     /// Digests of the state by log entry.
-    pub(super) points: BTreeMap<Index, DigestPoint>,
+    pub(super) points: BTreeMap<Index, DigestAtIndex>,
 }
 
-/// Results for each pair of members.
+/// State comparison results for each pair of members.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Comparison(BTreeMap<(NodeId, NodeId), MemberPair>);
+pub(super) struct StateComparison(BTreeMap<(NodeId, NodeId), MemberPair>);
 
 /// A pair of members, the one with the lower ID first.
 #[derive(Clone, Debug)]
@@ -34,26 +34,27 @@ struct MemberPair {
     incarnations: [Incarnation; 2],
     boots: [Boot; 2],
     /// The last log entry after which both members had the same state; 0 if there is none.
-    equal: Index,
-    difference: Option<Difference>,
+    last_equal_index: Index,
+    difference: Option<StateMismatch>,
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Difference {
+struct StateMismatch {
     /// The first log entry after which the two members are known to differ.
     since: Index,
     /// The members count as equal again if they agree at this log entry or a later one. 0 once either of them was
     /// restarted.
     newest: Index,
-    /// Number of rounds that have found the difference.
+    /// Number of comparison rounds that have found the state mismatch.
     rounds: u32,
 }
 
-/// Number of rounds that must find a difference before it is reported.
+/// Number of comparison rounds that must find a state mismatch before it is reported.
 const CONFIRMATION_ROUNDS: u32 = 2;
 
-impl Comparison {
-    /// Evaluates the responses of one round. Returns true if any two members could be compared.
+impl StateComparison {
+    /// Evaluates the state digests from one round of peer queries. Returns true if any two members could be
+    /// compared.
     pub(super) fn evaluate_round(
         &mut self,
         members: &Configuration,
@@ -75,7 +76,7 @@ impl Comparison {
                     let pair = self.0.entry((*first, *second)).or_insert_with(|| MemberPair {
                         incarnations: [of_first, of_second],
                         boots: [one.boot, other.boot],
-                        equal: Index(0),
+                        last_equal_index: Index(0),
                         difference: None,
                     });
                     compared |= pair.compare(one, other);
@@ -85,8 +86,8 @@ impl Comparison {
         compared
     }
 
-    /// Members that differ from others: each one that differs from a majority whose members agree, and all other
-    /// differing pairs.
+    /// Returns the divergences: each member that differs from an agreeing majority, and every other pair of
+    /// members that differ.
     pub(super) fn divergences(&self, members: &Configuration) -> Vec<Divergence> {
         let alone: BTreeSet<NodeId> = members
             .members
@@ -106,7 +107,7 @@ impl Comparison {
         found
     }
 
-    /// Members that differ from this one.
+    /// The members whose state differs from that of the given member.
     pub(super) fn differing_members(&self, node: NodeId) -> Vec<NodeId> {
         let pairs = self
             .0
@@ -133,7 +134,7 @@ impl Comparison {
 
     fn members_agree(&self, one: NodeId, other: NodeId) -> bool {
         self.pair(one, other)
-            .is_some_and(|pair| pair.equal > Index(0) && pair.difference.is_none())
+            .is_some_and(|pair| pair.last_equal_index > Index(0) && pair.difference.is_none())
     }
 
     fn pair(&self, one: NodeId, other: NodeId) -> Option<&MemberPair> {
@@ -152,20 +153,24 @@ impl Comparison {
             from: from.to_vec(),
             from_majority,
             since: since.min().unwrap_or_default(),
-            equal: pairs.iter().map(|pair| pair.equal).max().unwrap_or_default(),
+            last_equal_index: pairs
+                .iter()
+                .map(|pair| pair.last_equal_index)
+                .max()
+                .unwrap_or_default(),
         }
     }
 }
 
 impl MemberPair {
-    /// The difference, once enough rounds have found it.
-    fn confirmed_difference(&self) -> Option<&Difference> {
+    /// The state mismatch, once enough comparison rounds have confirmed it.
+    fn confirmed_difference(&self) -> Option<&StateMismatch> {
         self.difference
             .as_ref()
             .filter(|found| found.rounds >= CONFIRMATION_ROUNDS)
     }
 
-    /// Compares two members. False if they have no log entry in common.
+    /// Compares the state digests of two members. False if they have no log entry in common.
     fn compare(&mut self, one: &MemberDigests, other: &MemberDigests) -> bool {
         let boots = [one.boot, other.boot];
         if self.boots != boots {
@@ -174,7 +179,7 @@ impl MemberPair {
                 difference.newest = Index(0);
             }
         }
-        let same_definition = one.definition == other.definition;
+        let same_definition = one.digest_version == other.digest_version;
         let common: Vec<(Index, bool)> = one
             .points
             .values()
@@ -200,22 +205,22 @@ impl MemberPair {
                 .is_none_or(|difference| newest >= difference.newest)
             {
                 self.difference = None;
-                self.equal = self.equal.max(newest);
+                self.last_equal_index = self.last_equal_index.max(newest);
             }
             return true;
         }
-        // A node that was restored from a copied data directory differs from the entry that follows the last one at
-        // which both states were equal.
+        // The divergence starts at the first common entry after the last matching one, for example on a node
+        // that was restored from a copied data directory.
         let first = common
             .iter()
             .find(|(index, _)| equal.is_none_or(|equal| *index > equal));
         let first = first.map_or(newest, |(index, _)| *index);
-        self.equal = match equal {
+        self.last_equal_index = match equal {
             Some(equal) => equal,
-            None if self.equal < first => self.equal,
+            None if self.last_equal_index < first => self.last_equal_index,
             None => Index(0),
         };
-        let found = self.difference.get_or_insert(Difference {
+        let found = self.difference.get_or_insert(StateMismatch {
             since: first,
             newest,
             rounds: 0,
@@ -232,7 +237,7 @@ impl MemberPair {
 /// have long discarded, so that it cannot be compared.
 ///
 /// If the leader has applied a different entry at that index, a majority agrees with the leader.
-pub(super) fn add_conflict(
+pub(super) fn add_log_conflict(
     found: &mut Vec<Divergence>,
     node: NodeId,
     conflict: Conflict,
@@ -251,7 +256,7 @@ pub(super) fn add_conflict(
         from: vec![conflict.leader],
         from_majority,
         since: conflict.index,
-        equal: Index(0),
+        last_equal_index: Index(0),
     });
 }
 

@@ -8,7 +8,7 @@ use raft::Index;
 use tokio::sync::watch;
 
 use super::*;
-use domain::config::{GrayVersions, Versions};
+use domain::config::{ConfigVersionMd5s, GrayVersions};
 use domain::model::NamespaceId;
 use domain::state::Event;
 use engine::capacity::{Capacity, WATCH_BYTES_MIN, WatchKind};
@@ -26,13 +26,13 @@ pub(in crate::service) struct ScriptedNode {
     pub(in crate::service) state: Mutex<HashMap<ConfigKey, Md5>>,
     pub(in crate::service) push: Arc<ConfigPush>,
     pub(in crate::service) capacity: Arc<Capacity>,
-    pub(in crate::service) freshness: crate::service::base::freshness::ReadIndexBatcher,
+    pub(in crate::service) read_index: crate::service::base::read_index::ReadIndexBatcher,
     /// True while there is a responsive leader.
     pub(in crate::service) leader: watch::Sender<bool>,
-    /// Changes that the node applies before a round ends, because it lags behind.
+    /// Changes that the lagging node applies during the next ReadIndex round.
     pub(in crate::service) lag: Mutex<Vec<(&'static str, &'static str)>>,
     /// A change that is applied immediately after the next read of the state.
-    pub(in crate::service) after_next_look: Mutex<Option<(&'static str, &'static str)>>,
+    pub(in crate::service) after_next_read: Mutex<Option<(&'static str, &'static str)>>,
     pub(in crate::service) rounds: Mutex<usize>,
 }
 
@@ -44,17 +44,17 @@ impl ScriptedNode {
             state: Mutex::new(state.collect()),
             push: ConfigPush::new(Arc::clone(&capacity)),
             capacity,
-            freshness: Default::default(),
+            read_index: Default::default(),
             leader: watch::Sender::new(true),
             lag: Mutex::default(),
-            after_next_look: Mutex::default(),
+            after_next_read: Mutex::default(),
             rounds: Mutex::default(),
         })
     }
 
     /// Applies a publish: first readers see it, then waiting clients are notified.
     pub(in crate::service) fn publish(&self, name: &str, content: &str) {
-        let versions = |formal| Versions {
+        let versions = |formal| ConfigVersionMd5s {
             formal,
             grays: GrayVersions::default(),
         };
@@ -67,12 +67,12 @@ impl ScriptedNode {
         }]);
     }
 
-    /// The current content on this node.
+    /// MD5 of a config's current content on this node.
     pub(in crate::service) fn current_md5(&self, name: &str) -> Option<Md5> {
         self.state.lock().unwrap().get(&key(name)).copied()
     }
 
-    /// Polls for thirty seconds while a pusher is running, as in the server.
+    /// Long-polls for thirty seconds while the push task is running, as in the server.
     async fn poll(self: &Arc<Self>, listened: &[(&str, &str)]) -> Result<Vec<String>> {
         self.poll_until_shutdown(listened, &Shutdown::new()).await
     }
@@ -114,21 +114,21 @@ impl ScriptedNode {
 impl ConfigStateSource for ScriptedNode {
     fn md5(&self, key: &ConfigKey, _client: &Client<'_>) -> Option<Md5> {
         let seen = self.state.lock().unwrap().get(key).copied();
-        if let Some((name, content)) = self.after_next_look.lock().unwrap().take() {
+        if let Some((name, content)) = self.after_next_read.lock().unwrap().take() {
             self.publish(name, content);
         }
         seen
     }
 
     fn moment(&self) -> ReadPoint {
-        self.freshness.now()
+        self.read_index.read_point()
     }
 
     async fn caught_up(&self, since: ReadPoint, deadline: Instant) -> std::result::Result<(), ReadError> {
         let round = |ends| async move {
             let mut leader = self.leader.subscribe();
-            let answers = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));
-            answers
+            let responses = tokio::time::timeout_at(ends, leader.wait_for(|leader| *leader));
+            responses
                 .await
                 .map_err(|_| ReadError::NoLeader)?
                 .expect("the sender lives");
@@ -139,7 +139,7 @@ impl ConfigStateSource for ScriptedNode {
             }
             Ok(())
         };
-        self.freshness.wait_for_read_index(since, deadline, round).await
+        self.read_index.wait_for_read_index(since, deadline, round).await
     }
 }
 
@@ -148,7 +148,7 @@ fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     let entries = listened.iter().map(|(name, content)| ListenedConfig {
         key: key(name),
         seen: if content.is_empty() {
-            ClientConfigVersion::Nothing
+            ClientConfigVersion::Absent
         } else {
             ClientConfigVersion::Md5(md5(content))
         },
@@ -160,7 +160,7 @@ fn listen_request(listened: &[(&str, &str)]) -> ListenRequest {
     }
 }
 
-fn ok_names(names: &[&str]) -> Result<Vec<String>> {
+fn ok_with_data_ids(names: &[&str]) -> Result<Vec<String>> {
     Ok(names.iter().map(|name| (*name).to_owned()).collect())
 }
 
@@ -169,7 +169,7 @@ async fn changes_are_reported_immediately_in_request_order() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1"), ("c", "1")]);
     let started = clock::now();
     let changed = node.poll(&[("c", "0"), ("a", "1"), ("gone", "1"), ("b", "0"), ("never", "")]);
-    assert_eq!(changed.await, ok_names(&["c", "gone", "b"]));
+    assert_eq!(changed.await, ok_with_data_ids(&["c", "gone", "b"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
     assert_eq!(node.push.watch_counts(), (0, 0, 0), "nobody is left behind");
 }
@@ -178,7 +178,7 @@ async fn changes_are_reported_immediately_in_request_order() {
 async fn poll_without_change_returns_empty_at_deadline() {
     let node = ScriptedNode::new(&[("a", "1")]);
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_names(&[]));
+    assert_eq!(node.poll(&[("a", "1"), ("b", "")]).await, ok_with_data_ids(&[]));
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(*node.rounds.lock().unwrap(), 0, "nobody is asked for nothing");
 }
@@ -192,7 +192,7 @@ async fn only_changed_config_is_reported() {
         node.publish("other", "1");
         node.publish("b", "2");
     });
-    assert_eq!(changed, ok_names(&["b"]));
+    assert_eq!(changed, ok_with_data_ids(&["b"]));
 }
 
 /// If the configs were compared before the client is registered, this race would lose the update: the change comes
@@ -200,9 +200,9 @@ async fn only_changed_config_is_reported() {
 #[tokio::test(start_paused = true)]
 async fn change_right_after_comparison_is_not_lost() {
     let node = ScriptedNode::new(&[("a", "1")]);
-    *node.after_next_look.lock().unwrap() = Some(("a", "2"));
+    *node.after_next_read.lock().unwrap() = Some(("a", "2"));
     let started = clock::now();
-    assert_eq!(node.poll(&[("a", "1")]).await, ok_names(&["a"]));
+    assert_eq!(node.poll(&[("a", "1")]).await, ok_with_data_ids(&["a"]));
     assert_eq!(started.elapsed(), Duration::ZERO);
 }
 
@@ -216,7 +216,7 @@ async fn lagging_node_does_not_report_older_version() {
         tokio::time::sleep(Duration::from_secs(5)).await;
         node.publish("a", "4");
     });
-    assert_eq!(changed, ok_names(&["a"]), "only the fourth is news");
+    assert_eq!(changed, ok_with_data_ids(&["a"]), "only the fourth is news");
     assert_eq!(
         *node.rounds.lock().unwrap(),
         1,
@@ -236,7 +236,7 @@ async fn change_on_lagging_node_also_requires_read_index() {
     });
     assert_eq!(
         changed,
-        ok_names(&[]),
+        ok_with_data_ids(&[]),
         "the second version is not news for one who has the third"
     );
     assert_eq!(*node.rounds.lock().unwrap(), 1);
@@ -251,7 +251,7 @@ async fn changes_are_not_reported_without_leader() {
         tokio::time::sleep(Duration::from_secs(7)).await;
         node.leader.send_replace(true);
     });
-    assert_eq!(changed, ok_names(&["a"]));
+    assert_eq!(changed, ok_with_data_ids(&["a"]));
     assert_eq!(started.elapsed(), Duration::from_secs(7));
 
     node.leader.send_replace(false);
@@ -261,13 +261,13 @@ async fn changes_are_not_reported_without_leader() {
     assert_eq!(started.elapsed(), Duration::from_secs(30));
     assert_eq!(
         node.poll(&[("a", "1")]).await,
-        ok_names(&[]),
+        ok_with_data_ids(&[]),
         "what does not differ needs no leader"
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn unreadable_config_hides_no_other() {
+async fn unreadable_config_does_not_hide_other_changes() {
     let node = ScriptedNode::new(&[("a", "1"), ("secret", "1")]);
     let (stop, started) = (Shutdown::new(), clock::now());
     let client = [("secret", "0"), ("a", "1")];
@@ -278,14 +278,14 @@ async fn unreadable_config_hides_no_other() {
         tokio::time::sleep(Duration::from_secs(3)).await;
         node.publish("a", "2");
     });
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["a"]), 6));
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["a"]), 6));
 
     // The permission is granted after four seconds.
     let started = clock::now();
     let granted = |key: &ConfigKey| no_secret(key) || started.elapsed() >= Duration::from_secs(4);
     let client = [("secret", "0"), ("a", "2")];
     let changed = node.poll_with_permissions(&client, &stop, &granted).await;
-    assert_eq!((changed, started.elapsed().as_secs()), (ok_names(&["secret"]), 4));
+    assert_eq!((changed, started.elapsed().as_secs()), (ok_with_data_ids(&["secret"]), 4));
 
     // A client that may read nothing gets an error when a config changes.
     let (changed, ()) = tokio::join!(
@@ -310,7 +310,7 @@ async fn shutdown_ends_all_polls_immediately() {
             tokio::time::sleep(Duration::from_secs(1)).await;
             stop.begin();
         });
-        assert_eq!(changed, ok_names(&[]));
+        assert_eq!(changed, ok_with_data_ids(&[]));
         assert_eq!(started.elapsed(), Duration::from_secs(1));
     }
 }
@@ -324,7 +324,7 @@ async fn dropped_poll_removes_its_watches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn replaced_state_triggers_full_comparison() {
+async fn snapshot_install_triggers_full_comparison() {
     let node = ScriptedNode::new(&[("a", "1"), ("b", "1")]);
     let client = [("a", "1"), ("b", "1")];
     let (changed, ()) = tokio::join!(node.poll(&client), async {
@@ -332,7 +332,7 @@ async fn replaced_state_triggers_full_comparison() {
         node.state.lock().unwrap().insert(key("b"), md5("2"));
         node.push.on_change(vec![Event::Reloaded { index: Index(7) }]);
     });
-    assert_eq!(changed, ok_names(&["b"]));
+    assert_eq!(changed, ok_with_data_ids(&["b"]));
 }
 
 #[tokio::test(start_paused = true)]

@@ -18,12 +18,13 @@ use super::ConfigWatch;
 use domain::config::ClientLabels;
 use domain::model::{ConfigKey, NamespaceId};
 use engine::clock;
-use engine::push::{ConfigPush, NewClient, Outbox};
+use engine::push::{ConfigPush, ClientWithoutListeners, Outbox};
 
-/// Prefix of the SDK's version.
+/// Prefix of the client version string that identifies the Rust SDK.
 const RUST_SDK_PREFIX: &str = "Nacos-Rust-Client";
 
-/// Time after which the client has certainly reported its configs. It compares them every 60 s.
+/// Time after which a Rust SDK client has certainly sent a listen request for all its configs. It does so
+/// every 60 s.
 const REPORT_DEADLINE: Duration = Duration::from_secs(70);
 
 /// Maximum number of speculative notifications, for configs that a client has not reported. The client finds additional
@@ -45,13 +46,14 @@ pub struct ListenerInfo<'a> {
     pub agent: &'a str,
     /// The module of the SDK that uses this connection (`config` or `naming`), if the client reports it.
     pub module: Option<&'a str>,
-    /// Namespace of the client, in its own spelling.
+    /// Namespace ID as the client sent it.
     pub namespace: &'a str,
 }
 
 impl ListenerInfo<'_> {
-    /// True if the client may listen to configs without reporting them for a while after it has connected.
-    pub fn reports_configs_late(&self) -> bool {
+    /// True if the client may listen to configs without sending a listen request for them for a while after
+    /// it has connected.
+    pub fn delays_listen_requests(&self) -> bool {
         self.ignores_listen_response() && self.module.is_none_or(|module| module == "config")
     }
 
@@ -61,32 +63,33 @@ impl ListenerInfo<'_> {
     }
 }
 
-/// A connection whose client may listen to configs that it has not reported.
+/// State for a reconnected Rust SDK client that has not yet sent listen requests for its configs.
 #[derive(Debug)]
 pub(super) struct UnreportedListens {
     namespace: NamespaceId,
-    /// The client's spelling of the namespace. The client uses it as a key of its own cache.
+    /// The namespace ID as the client sent it. The client uses it as a key of its own cache.
     spelling: Box<str>,
-    /// Time by which the client will have reported its configs.
+    /// Time by which the client will have sent listen requests for all its configs.
     until: Instant,
     /// Subscription to the config changes for a newly connected client. Taken by [`UnreportedListens::take_speculative_changes`].
-    newcomer: Mutex<Option<NewClient>>,
+    subscription: Mutex<Option<ClientWithoutListeners>>,
 }
 
 impl UnreportedListens {
-    /// `None` for a client that reports its configs as soon as it has connected.
+    /// Starts tracking unreported configs; `None` for a client that reports its configs as soon as it
+    /// connects.
     pub(super) fn for_client(who: &ListenerInfo<'_>, push: &Arc<ConfigPush>) -> Option<UnreportedListens> {
-        who.reports_configs_late().then(|| UnreportedListens {
+        who.delays_listen_requests().then(|| UnreportedListens {
             namespace: NamespaceId::new(who.namespace),
             spelling: who.namespace.into(),
             until: clock::now() + REPORT_DEADLINE,
-            newcomer: Mutex::new(Some(push.register_new_client(who.namespace))),
+            subscription: Mutex::new(Some(push.register_new_client(who.namespace))),
         })
     }
 
-    /// The client's spelling of the namespace of a config that it may listen to. `None` if it cannot listen to this
-    /// config, or has reported all its configs by now.
-    pub(super) fn namespace_spelling(&self, key: &ConfigKey) -> Option<&str> {
+    /// The namespace ID, as the client sent it, for a speculative notification about this config. `None` if
+    /// it cannot listen to this config, or has reported all its configs by now.
+    pub(super) fn client_namespace_id(&self, key: &ConfigKey) -> Option<&str> {
         let may_listen = self.is_in_client_namespace(key) && clock::now() < self.until;
         may_listen.then_some(&*self.spelling)
     }
@@ -97,22 +100,22 @@ impl UnreportedListens {
 
     /// The stream of changes to notify the client of; `None` on the second call.
     pub(super) fn take_speculative_changes(&self) -> Option<SpeculativeChanges> {
-        let mut newcomer = self.newcomer.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut newcomer = self.subscription.lock().unwrap_or_else(PoisonError::into_inner);
         Some(SpeculativeChanges {
-            newcomer: newcomer.take()?,
+            subscription: newcomer.take()?,
             until: self.until,
-            left: SPECULATIVE_NOTIFICATIONS_MAX,
+            remaining: SPECULATIVE_NOTIFICATIONS_MAX,
         })
     }
 }
 
-/// Changed configs that a client may listen to.
+/// Config changes that are pushed speculatively, because the client's listen requests are not known yet.
 #[derive(Debug)]
 pub(super) struct SpeculativeChanges {
-    newcomer: NewClient,
+    subscription: ClientWithoutListeners,
     until: Instant,
     /// Number of speculative notifications that may still be sent.
-    left: usize,
+    remaining: usize,
 }
 
 impl SpeculativeChanges {
@@ -122,14 +125,14 @@ impl SpeculativeChanges {
     /// Nothing is lost if the future is dropped.
     pub(super) async fn next(guesses: &mut Option<SpeculativeChanges>) -> Vec<ConfigKey> {
         if let Some(them) = guesses
-            && them.left > 0
-            && let Ok(mut changes) = timeout_at(them.until, them.newcomer.changes()).await
+            && them.remaining > 0
+            && let Ok(mut changes) = timeout_at(them.until, them.subscription.wait_for_changes()).await
         {
-            changes.truncate(them.left);
-            them.left -= changes.len();
+            changes.truncate(them.remaining);
+            them.remaining -= changes.len();
             return changes;
         }
-        // Dropped, so that later changes do not wake this task.
+        // Drop the subscription, so that later changes do not wake this task.
         *guesses = None;
         std::future::pending().await
     }
@@ -146,7 +149,7 @@ pub(super) fn enqueue_speculative(
     let mut inner = watch.lock_state();
     for key in changed {
         if inner.watched_mut(&key).is_none() {
-            outbox.mark_pending(key, now);
+            outbox.enqueue(key, now);
         }
     }
 }
@@ -155,7 +158,7 @@ impl ConfigWatch {
     /// A config that the client listens to, if the client does not detect a closed connection by itself. A notification
     /// for it, sent just before the connection is closed, makes the client reconnect.
     pub fn reconnect_trigger_key(&self) -> Option<ConfigKey> {
-        let silence = self.silence.as_ref()?;
+        let silence = self.unreported.as_ref()?;
         let inner = self.lock_state();
         let mut keys = inner.by_key.keys();
         keys.find(|key| silence.is_in_client_namespace(key)).cloned()

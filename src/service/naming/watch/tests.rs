@@ -8,12 +8,12 @@ use serde_json::Value;
 use tempfile::TempDir;
 
 use super::*;
-use crate::service::access::review::PermissionReview;
+use crate::service::access::permission_recheck::PermissionRecheckCounts;
 use crate::service::naming::client::POST_RESPONSE_DELAY;
 use domain::model::{Endpoint, NamespaceId, ServiceKey};
-use domain::naming::{Filter, Instance, Origin, Registry, StampClock};
-use engine::discovery::{Discovery, DiscoveryParts, ResponseFormat};
-use engine::push::{NamingClientInfo, NamingPush};
+use domain::naming::{Filter, Instance, Origin, Registry, TimestampClock};
+use engine::discovery::{Discovery, DiscoveryParams, ResponseFormat};
+use engine::push::{NamingClientInfo, NamingPush, STORM_DELAY_MAX};
 use engine::shutdown::Shutdown;
 
 const MILLISECOND: Duration = Duration::from_millis(1);
@@ -32,7 +32,7 @@ struct TestNode {
     discovery: Arc<Discovery>,
     push: Arc<NamingPush>,
     stopping: Shutdown,
-    folder: TempDir,
+    dir: TempDir,
     /// The task of the registry.
     running: tokio::task::JoinHandle<()>,
 }
@@ -46,13 +46,13 @@ impl TestNode {
         world
     }
 
-    fn start_in_directory(folder: TempDir) -> TestNode {
+    fn start_in_directory(dir: TempDir) -> TestNode {
         let push = NamingPush::new(Arc::default());
         let pushing = Arc::clone(&push);
-        let discovery = Discovery::open(DiscoveryParts {
+        let discovery = Discovery::open(DiscoveryParams {
             capacity: Arc::default(),
             node: 1,
-            folder: folder.path().to_owned(),
+            data_dir: dir.path().to_owned(),
             on_events: Box::new(move |events| pushing.on_events(events)),
             rows: Box::new(|| Ok(Vec::new())),
         });
@@ -70,7 +70,7 @@ impl TestNode {
             discovery,
             push,
             stopping: Shutdown::new(),
-            folder,
+            dir,
             running,
         }
     }
@@ -91,17 +91,17 @@ impl TestNode {
         ))
     }
 
-    /// Connects a client and starts to serve it.
-    fn connect_served_client(&self, id: &str) -> (Arc<NamingClient>, Pusher) {
-        let (client, pusher) = (self.client(id), Pusher::default());
+    /// Connects a client and starts its push loop.
+    fn connect_with_push_loop(&self, id: &str) -> (Arc<NamingClient>, FakePusher) {
+        let (client, pusher) = (self.client(id), FakePusher::default());
         let (own, carried) = (Arc::clone(&client), pusher.clone());
         drop(tokio::spawn(async move {
-            serve(&own, &carried, &AtomicU64::new(0), || true).await;
+            run_push_loop(&own, &carried, &AtomicU64::new(0), || true).await;
         }));
         (client, pusher)
     }
 
-    fn ports(&self) -> Vec<u16> {
+    fn instance_ports(&self) -> Vec<u16> {
         ports(
             &self
                 .discovery
@@ -125,25 +125,25 @@ fn ports(bytes: &[u8]) -> Vec<u16> {
 
 /// Delivers pushes as the test directs.
 #[derive(Clone, Default)]
-struct Pusher(Arc<Mutex<PushLog>>);
+struct FakePusher(Arc<Mutex<PushLog>>);
 
 #[derive(Default)]
 struct PushLog {
     pushed: Vec<(Instant, Vec<u16>, u64)>,
     /// Services with a push in progress.
-    under_way: BTreeSet<String>,
+    in_flight: BTreeSet<String>,
     /// Time until a push is acknowledged. `None`: never; the push fails after five seconds.
     ack: Option<Duration>,
-    asked: usize,
-    lives: bool,
+    probe_count: usize,
+    is_alive: bool,
 }
 
-impl Pusher {
+impl FakePusher {
     fn with_log<T>(&self, look: impl FnOnce(&mut PushLog) -> T) -> T {
         look(&mut self.0.lock().expect("no panics"))
     }
 
-    /// Pushes since the last call.
+    /// Returns the pushes that were sent since the last call.
     fn take(&self) -> Vec<Vec<u16>> {
         let pushed = self.with_log(|carried| std::mem::take(&mut carried.pushed));
         let stamps: Vec<u64> = pushed.iter().map(|(_, _, stamp)| *stamp).collect();
@@ -156,7 +156,7 @@ impl Pusher {
     }
 }
 
-impl NamingPusher for Pusher {
+impl NamingPusher for FakePusher {
     fn send_notification(&self, json: SharedJson) -> impl Future<Output = bool> + Send + 'static + use<> {
         let bytes = json.into_bytes();
         let carried = Arc::clone(&self.0);
@@ -165,14 +165,14 @@ impl NamingPusher for Pusher {
             let name = info["name"].as_str().expect("a name").to_owned();
             let ack = {
                 let mut carried = carried.lock().expect("no panics");
-                let first = carried.under_way.insert(name.clone());
+                let first = carried.in_flight.insert(name.clone());
                 assert!(first, "two pushes of one service at a time");
                 let stamp = info["lastRefTime"].as_u64().expect("a stamp");
                 carried.pushed.push((clock::now(), ports(&bytes), stamp));
                 carried.ack
             };
             tokio::time::sleep(ack.unwrap_or(5 * SECOND)).await;
-            carried.lock().expect("no panics").under_way.remove(&name);
+            carried.lock().expect("no panics").in_flight.remove(&name);
             ack.is_some()
         }
     }
@@ -182,8 +182,8 @@ impl NamingPusher for Pusher {
         async move {
             let lives = {
                 let mut carried = carried.lock().expect("no panics");
-                carried.asked += 1;
-                carried.lives
+                carried.probe_count += 1;
+                carried.is_alive
             };
             tokio::time::sleep(MILLISECOND).await;
             lives
@@ -198,10 +198,10 @@ async fn subscriber_is_notified_only_of_changes() {
     publisher
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
-    let (subscriber, pusher) = world.connect_served_client("s");
+    let (subscriber, pusher) = world.connect_with_push_loop("s");
     pusher.set_ack_delay(Some(MILLISECOND));
-    let answer = subscriber.subscribe(&service(), Filter::default()).expect("room");
-    assert_eq!(ports(&answer.into_bytes()), [1]);
+    let response = subscriber.subscribe(&service(), Filter::default()).expect("room");
+    assert_eq!(ports(&response.into_bytes()), [1]);
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0], "it knows that");
     publisher
@@ -218,16 +218,16 @@ async fn subscriber_is_notified_only_of_changes() {
     publisher.on_disconnect();
     tokio::time::sleep(SECOND).await;
     assert_eq!(pusher.take(), [[0; 0]; 0]);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
 }
 
 #[tokio::test(start_paused = true)]
-async fn subscription_is_withheld_until_permitted() {
+async fn denied_subscription_resumes_once_permitted() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
-    let counts = |reviewed: PermissionReview| (reviewed.ended, reviewed.revived, reviewed.withheld);
+    let counts = |reviewed: PermissionRecheckCounts| (reviewed.suspended, reviewed.resumed, reviewed.withheld);
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| true)), (0, 0, 0));
     assert_eq!(counts(subscriber.recheck_permissions(&mut |_| false)), (1, 0, 1));
     assert_eq!(subscriber.subscription_count(), 0);
@@ -261,7 +261,7 @@ async fn subscription_is_withheld_until_permitted() {
 #[tokio::test(start_paused = true)]
 async fn push_waits_for_subscribe_response() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher
@@ -278,7 +278,7 @@ async fn burst_is_coalesced_into_few_pushes() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
     let subscribers: Vec<_> = (0..50)
-        .map(|number| world.connect_served_client(&number.to_string()))
+        .map(|number| world.connect_with_push_loop(&number.to_string()))
         .collect();
     for (subscriber, pusher) in &subscribers {
         pusher.set_ack_delay(Some(MILLISECOND));
@@ -305,8 +305,8 @@ async fn burst_is_coalesced_into_few_pushes() {
 async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
     let world = TestNode::new().await;
     let publisher = world.client("p");
-    let (slow, slow_pusher) = world.connect_served_client("slow");
-    let (fast, fast_pusher) = world.connect_served_client("fast");
+    let (slow, slow_pusher) = world.connect_with_push_loop("slow");
+    let (fast, fast_pusher) = world.connect_with_push_loop("fast");
     fast_pusher.set_ack_delay(Some(MILLISECOND));
     for client in [&slow, &fast] {
         client.subscribe(&service(), Filter::default()).expect("room");
@@ -319,7 +319,7 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
         tokio::time::sleep(500 * MILLISECOND).await;
     }
     assert_eq!(fast_pusher.take().len(), 40);
-    // Twenty seconds: each attempt waits five for the acknowledgement and then pauses for one.
+    // Within 20 s, each attempt waits 5 s for the acknowledgement and then backs off for 1 s.
     assert_eq!(slow_pusher.take(), [[1], [13], [25], [37]]);
     slow_pusher.set_ack_delay(Some(MILLISECOND));
     tokio::time::sleep(10 * SECOND).await;
@@ -329,7 +329,7 @@ async fn slow_subscriber_gets_latest_list_and_delays_no_other() {
 #[tokio::test(start_paused = true)]
 async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
     let world = TestNode::new().await;
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(20 * SECOND));
     for (kind, bytes, at_a_time) in [("large", 70_000, 1), ("small", 10, 5)] {
         let services = (0..5).map(|number| {
@@ -351,7 +351,7 @@ async fn large_lists_are_pushed_serially_and_small_ones_concurrently() {
         }
         for round in 1..=5 / at_a_time {
             tokio::time::sleep(SECOND).await;
-            let pushed = pusher.with_log(|carried| (carried.pushed.len(), carried.under_way.len()));
+            let pushed = pusher.with_log(|carried| (carried.pushed.len(), carried.in_flight.len()));
             assert_eq!(pushed, (round * at_a_time, at_a_time), "{kind}");
             tokio::time::sleep(19 * SECOND + MILLISECOND).await;
         }
@@ -367,7 +367,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
     // The watermark file, which records that this node has had instances, is written by another thread.
-    let mark = storage::WatermarkFile::in_directory(world.folder.path());
+    let mark = storage::WatermarkFile::in_directory(world.dir.path());
     while mark
         .load()
         .expect("it can be read")
@@ -376,8 +376,8 @@ async fn nothing_is_pushed_before_registry_is_ready() {
         tokio::time::sleep(50 * MILLISECOND).await;
     }
     world.running.abort();
-    let world = TestNode::start_in_directory(world.folder);
-    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_served_client("s"));
+    let world = TestNode::start_in_directory(world.dir);
+    let (publisher, (subscriber, pusher)) = (world.client("p"), world.connect_with_push_loop("s"));
     pusher.set_ack_delay(Some(MILLISECOND));
     subscriber.subscribe(&service(), Filter::default()).expect("room");
     publisher
@@ -396,7 +396,7 @@ async fn nothing_is_pushed_before_registry_is_ready() {
 /// Another node, which has received all changes of this one, deregisters the instance.
 fn deregister_on_other_node(world: &TestNode, node: u64) {
     let origin = Origin { node, boot: 1 };
-    let mut other = Registry::new(origin, StampClock::new(1, 0));
+    let mut other = Registry::new(origin, TimestampClock::new(1, 0));
     world.discovery.update(|registry, now_ms| {
         let (floor, all) = (Default::default(), usize::MAX);
         let batch = registry.change_batch(floor, all).expect("everything");
@@ -410,28 +410,28 @@ fn deregister_on_other_node(world: &TestNode, node: u64) {
 #[tokio::test(start_paused = true)]
 async fn only_live_clients_are_reregistered() {
     let world = TestNode::new().await;
-    let (publisher, pusher) = world.connect_served_client("p");
+    let (publisher, pusher) = world.connect_with_push_loop("p");
     publisher
         .register(&service(), vec![instance_on_port(1)])
         .expect("room");
     deregister_on_other_node(&world, 2);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(500 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (1, vec![])
     );
-    pusher.with_log(|carried| carried.lives = true);
+    pusher.with_log(|carried| carried.is_alive = true);
     tokio::time::sleep(SECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (2, vec![1])
     );
     deregister_on_other_node(&world, 3);
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     tokio::time::sleep(10 * MILLISECOND).await;
     assert_eq!(
-        (pusher.with_log(|carried| carried.asked), world.ports()),
+        (pusher.with_log(|carried| carried.probe_count), world.instance_ports()),
         (3, vec![1])
     );
 }
@@ -439,16 +439,20 @@ async fn only_live_clients_are_reregistered() {
 #[tokio::test(start_paused = true)]
 async fn owners_of_shared_instance_are_independent() {
     let world = TestNode::new().await;
-    let ((old, pusher), new) = (world.connect_served_client("old"), world.client("new"));
-    pusher.with_log(|carried| carried.lives = true);
+    let ((old, pusher), new) = (world.connect_with_push_loop("old"), world.client("new"));
+    pusher.with_log(|carried| carried.is_alive = true);
     old.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.register(&service(), vec![instance_on_port(1)]).expect("room");
     new.deregister(&service(), instance_on_port(1).0);
-    assert_eq!(world.ports(), [1], "not even for a moment");
+    assert_eq!(world.instance_ports(), [1], "not even for a moment");
     tokio::time::sleep(10 * MILLISECOND).await;
-    assert_eq!(pusher.with_log(|carried| carried.asked), 1, "it may be dead");
+    assert_eq!(
+        pusher.with_log(|carried| carried.probe_count),
+        1,
+        "it may be dead"
+    );
     old.on_disconnect();
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -460,7 +464,7 @@ async fn stopping_node_removes_no_instances() {
         .expect("room");
     world.stopping.begin();
     publisher.on_disconnect();
-    assert_eq!(world.ports(), [1]);
+    assert_eq!(world.instance_ports(), [1]);
 }
 
 #[tokio::test(start_paused = true)]
@@ -470,9 +474,9 @@ async fn exceeded_limits_are_reported_without_side_effects() {
     let many = |count: u16| (1..=count).map(instance_on_port).collect::<Vec<_>>();
     let too_many = client.register(&service(), many(10_001));
     assert!(matches!(too_many, Err(engine::error::Error::Invalid(_))));
-    assert_eq!(world.ports(), [0; 0]);
+    assert_eq!(world.instance_ports(), [0; 0]);
     client.register(&service(), many(10_000)).expect("room");
-    assert_eq!(world.ports().len(), 10_000);
+    assert_eq!(world.instance_ports().len(), 10_000);
 }
 
 /// For any order of registrations, subscriptions, acknowledgements and losses, every subscriber eventually has the
@@ -490,7 +494,7 @@ async fn all_subscribers_converge_to_current_list() {
         let world = TestNode::new().await;
         let publishers: Vec<_> = (0..3).map(|number| world.client(&format!("p{number}"))).collect();
         let subscribers: Vec<_> = (0..3)
-            .map(|number| world.connect_served_client(&format!("s{number}")))
+            .map(|number| world.connect_with_push_loop(&format!("s{number}")))
             .collect();
         let mut known: BTreeMap<usize, Vec<u16>> = BTreeMap::new();
         for _ in 0..200 {
@@ -498,8 +502,8 @@ async fn all_subscribers_converge_to_current_list() {
             let (client, pusher) = &subscribers[who];
             match next(6) {
                 0 => {
-                    let answer = client.subscribe(&service(), Filter::default()).expect("room");
-                    known.insert(who, ports(&answer.into_bytes()));
+                    let response = client.subscribe(&service(), Filter::default()).expect("room");
+                    known.insert(who, ports(&response.into_bytes()));
                 }
                 1 => {
                     pusher.set_ack_delay([None, Some(MILLISECOND), Some(800 * MILLISECOND)][next(3) as usize])
@@ -524,8 +528,37 @@ async fn all_subscribers_converge_to_current_list() {
         for (who, (client, pusher)) in subscribers.iter().enumerate() {
             let last = pusher.take().pop().or_else(|| known.get(&who).cloned());
             if client.subscription_count() == 1 {
-                assert_eq!(last, Some(world.ports()), "seed {seed}, subscriber {who}");
+                assert_eq!(last, Some(world.instance_ports()), "seed {seed}, subscriber {who}");
             }
         }
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn pushes_are_batched_only_during_a_subscription_storm() {
+    let node = TestNode::new().await;
+    let (publisher, fleet) = (node.client("publisher"), node.client("fleet"));
+    let (subscriber, pusher) = node.connect_with_push_loop("subscriber");
+    pusher.set_ack_delay(Some(MILLISECOND));
+    subscriber.subscribe(&service(), Filter::default()).unwrap();
+    tokio::time::sleep(SECOND).await;
+
+    // The subscription burst lasts longer than the batching window, which must not be extended.
+    let step = STORM_DELAY_MAX / 4 + MILLISECOND;
+    for port in 1..=4 {
+        for number in 0..2_000 {
+            let other = ServiceKey::new(&NamespaceId::default(), "g", &format!("{port}-{number}"));
+            fleet.subscribe(&other, Filter::default()).unwrap();
+        }
+        publisher
+            .register(&service(), vec![instance_on_port(port)])
+            .unwrap();
+        tokio::time::sleep(step).await;
+    }
+    assert_eq!(pusher.take(), [[4]]);
+
+    tokio::time::sleep(STORM_DELAY_MAX).await;
+    publisher.register(&service(), vec![instance_on_port(5)]).unwrap();
+    tokio::time::sleep(2 * MILLISECOND).await;
+    assert_eq!(pusher.take(), [[5]]);
 }

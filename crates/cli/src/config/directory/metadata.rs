@@ -35,7 +35,7 @@ impl MetadataFile {
             Err(error) => return Err(Failure::file(&path)(error)),
         };
         let configs = read_manifest(&text)
-            .map_err(|why| Failure::NotDone(format!("nothing was changed: {}: {why}", dir.display())))?;
+            .map_err(|reason| Failure::Failed(format!("nothing was changed: {}: {reason}", dir.display())))?;
         Ok(MetadataFile { path, text, configs })
     }
 
@@ -58,7 +58,7 @@ impl MetadataFile {
         };
         let attributes = attributes.to_stored_attributes(data_id);
         let before = self.configs.get(&path).map_or(&plain, |about| &about.attributes);
-        let differences = client::Attributes::from(&attributes).differences(&before.into());
+        let differences = client::Attributes::from(&attributes).differing_attribute_names(&before.into());
         if attributes == plain {
             self.configs.remove(&path);
         } else if !differences.is_empty() {

@@ -1,4 +1,4 @@
-//! Sends a complete plan as one atomic release.
+//! Sends all planned config changes to the server as one atomic release.
 
 use super::{DesiredConfig, PublishPlan, prepare_publish};
 use crate::{Context, Failure};
@@ -22,7 +22,7 @@ struct ReleaseBatch<'a> {
 }
 
 /// Returns the last batch, or a new one if a change of this size does not fit in it.
-fn batch_with_space<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
+fn current_or_new_batch<'p, 'a>(parts: &'p mut Vec<ReleaseBatch<'a>>, bytes: usize) -> &'p mut ReleaseBatch<'a> {
     let has_room = |part: &ReleaseBatch<'_>| {
         part.published.len() + part.deleted.len() < CHANGES_MAX && part.bytes + bytes <= BYTES_MAX
     };
@@ -39,14 +39,14 @@ impl PublishPlan {
     fn batches(&self) -> Vec<ReleaseBatch<'_>> {
         let mut parts = Vec::new();
         let new = self.new.iter().map(|it| (it, None));
-        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.there)));
+        let changed = self.changed.iter().map(|it| (&it.desired, Some(&it.current)));
         for one in new.chain(changed) {
-            batch_with_space(&mut parts, one.0.content.len())
+            current_or_new_batch(&mut parts, one.0.content.len())
                 .published
                 .push(one);
         }
-        for one in &self.gone {
-            batch_with_space(&mut parts, 0).deleted.push(one);
+        for one in &self.deleted {
+            current_or_new_batch(&mut parts, 0).deleted.push(one);
         }
         parts
     }
@@ -58,7 +58,7 @@ impl PublishPlan {
 
     /// Applies the changes, in several batches with one release ID if there are many. Returns `None` without changing
     /// anything if the server does not support this.
-    pub(super) async fn release(
+    pub(super) async fn publish_in_batches(
         &self,
         context: &mut Context,
         namespace: &str,
@@ -67,7 +67,7 @@ impl PublishPlan {
     ) -> Result<Option<ReleaseResult>, Failure> {
         let parts = self.batches();
         if route.becomes_proposal() && parts.len() > 1 {
-            return Err(Failure::NotDone(format!(
+            return Err(Failure::Failed(format!(
                 "nothing was changed: a proposal is limited to {CHANGES_MAX} configs and {} MiB; propose fewer \
                  configs at a time",
                 BYTES_MAX >> 20
@@ -84,19 +84,20 @@ impl PublishPlan {
                     return Err(partial_failure(
                         position,
                         parts.len(),
-                        "the server accepted the first batch but now reports that it has no release API",
+                        "the server accepted the first batch of config changes but now reports that it does not \
+                         support batch publishing",
                     ));
                 }
                 Err(error) if position > 0 && !route.is_dry_run => {
                     return Err(partial_failure(position, parts.len(), &error.to_string()));
                 }
                 Err(error @ ClientError::Unreachable(_)) if is_alone && !route.is_dry_run => {
-                    return Err(Failure::NotDone(format!(
+                    return Err(Failure::Failed(format!(
                         "{error}. Either all changes were applied or none; it is safe to run the command again"
                     )));
                 }
                 Err(error @ ClientError::Unreachable(_)) => return Err(error.into()),
-                Err(error) => return Err(Failure::NotDone(format!("nothing was changed: {error}"))),
+                Err(error) => return Err(Failure::Failed(format!("nothing was changed: {error}"))),
             };
             all.warnings.append(&mut released.warnings);
             (all.release, all.proposal, route.part_of) =
@@ -106,9 +107,9 @@ impl PublishPlan {
     }
 }
 
-fn partial_failure(made: usize, parts: usize, why: &str) -> Failure {
-    Failure::NotDone(format!(
-        "wrote only {made} of {parts} batches; it is safe to run the command again: {why}"
+fn partial_failure(created: usize, parts: usize, reason: &str) -> Failure {
+    Failure::Failed(format!(
+        "wrote only {created} of {parts} batches; it is safe to run the command again: {reason}"
     ))
 }
 
@@ -145,12 +146,12 @@ impl ReleaseBatch<'_> {
         let changes: Vec<_> = published.chain(deleted).collect();
         let released = context
             .client
-            .release(namespace, &changes, message, route)
+            .publish_release(namespace, &changes, message, route)
             .await?;
         if released.is_some() || *route != ReleaseOptions::default() || !is_alone || changes.len() < 2 {
             return Ok(released);
         }
-        // Version 0.3 has no releases, but can change several configs atomically.
+        // Version 0.3 has no release API, but can change several configs atomically.
         let is_done = context
             .client
             .change_atomically(namespace, &changes, message)
@@ -162,7 +163,7 @@ impl ReleaseBatch<'_> {
 /// Adds the config's name to an error.
 fn with_config_name(name: &str, error: ClientError) -> ClientError {
     match error {
-        ClientError::Conflict(why) => ClientError::Conflict(format!("{name}: {why}")),
+        ClientError::Conflict(reason) => ClientError::Conflict(format!("{name}: {reason}")),
         other => other,
     }
 }

@@ -3,13 +3,13 @@
 use serde_json::Value;
 
 use crate::config::unified_diff;
-use crate::output::{field, format_count};
+use crate::output::{field_or_empty, format_count};
 use domain::model::format_date_time;
 
 /// One revision of a proposal, as the server describes it.
 pub(super) struct Review {
     pub(super) proposal: Value,
-    /// The contents, one per config; empty if the proposal is closed and its contents were discarded.
+    /// The proposed content of each config; empty if the proposal is closed and its contents were discarded.
     pub(super) texts: Value,
 }
 
@@ -91,7 +91,7 @@ fn render_change(config: &Value, proposed: &Value, has_ended: bool) -> String {
     text.push_str(&from(&proposed["live"]));
     if let Some(id) = proposed["earlier"]["id"].as_u64() {
         text.push_str(&format!(
-            "\ndiff against proposal {id}, which is scheduled earlier:\n"
+            "\ndiff against proposal {id}, which is scheduled to be published first:\n"
         ));
         text.push_str(&from(&proposed["earlier"]["content"]));
     }
@@ -114,7 +114,7 @@ fn render_attributes(proposed: &Value) -> String {
     lines.collect()
 }
 
-/// Renders the rules of a namespace before and after the proposed change.
+/// Renders the approval rules of a namespace before and after the proposed change.
 fn render_rules(proposal: &Value) -> String {
     let wanted = &proposal["rules"];
     let mut text = format!(
@@ -142,10 +142,10 @@ fn array_items(list: &Value) -> impl Iterator<Item = &Value> {
 }
 
 fn escaped_field(value: &Value, name: &str) -> String {
-    escape(&field(value, name))
+    escape(&field_or_empty(value, name))
 }
 
-/// Escapes each line. A carriage return at the end of a line hides nothing, so it stays.
+/// Escapes control characters in each line. A trailing carriage return cannot hide text, so it is kept.
 pub(in crate::config) fn escape_lines(text: &str) -> String {
     let lines = text.split_inclusive('\n').map(|line| {
         let content = line
@@ -180,7 +180,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn author_cannot_hide_lines() {
+    fn control_characters_in_proposal_are_escaped() {
         let review = Review {
             proposal: json!({"author": "rita", "reason": "x\n+pool: 20\u{1b}[8m", "revision": 7,
                 "configs": [{"namespaceId": "prod", "groupName": "g", "dataId": "a"}]}),

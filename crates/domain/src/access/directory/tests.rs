@@ -1,9 +1,9 @@
-//! Tests of the directory's rules, and of rebuilding it from its changes.
+//! Tests of the rules for changing users, roles and permissions, and of reloading them from stored rows.
 
 use super::*;
 use crate::access::resource::Kind;
 
-fn hash(text: &str) -> PasswordHash {
+fn test_password_hash(text: &str) -> PasswordHash {
     PasswordHash::from_stored_hash(text)
 }
 
@@ -19,9 +19,9 @@ fn apply_edit(directory: &mut Directory, index: u64, edit: DirectoryEdit) -> Res
 
 fn directory_with_administrator() -> Directory {
     let mut directory = Directory::default();
-    let begin = DirectoryEdit::Begin {
+    let begin = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     };
     assert_eq!(apply_edit(&mut directory, 1, begin), Ok(3));
     directory
@@ -30,7 +30,7 @@ fn directory_with_administrator() -> Directory {
 fn create_user_edit(user: &str) -> DirectoryEdit {
     DirectoryEdit::CreateUser {
         user: user.into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     }
 }
 
@@ -54,11 +54,14 @@ fn grant_permission_edit(role: &str, resource: &str, actions: Actions) -> Direct
 fn first_administrator_is_created_only_once() {
     let mut directory = directory_with_administrator();
     assert!(directory.is_initialized() && directory.is_administrator("nacos"));
-    let again = DirectoryEdit::Begin {
+    let again = DirectoryEdit::CreateFirstAdmin {
         user: "other".into(),
-        password: hash("x"),
+        password: test_password_hash("x"),
     };
-    assert_eq!(apply_edit(&mut directory, 2, again), Err(DirectoryError::Begun));
+    assert_eq!(
+        apply_edit(&mut directory, 2, again),
+        Err(DirectoryError::AlreadyInitialized)
+    );
 }
 
 #[test]
@@ -171,7 +174,7 @@ fn password_change_revokes_tokens_unless_kept() {
     apply_edit(&mut directory, 5, create_user_edit("bob")).unwrap();
     let set = |keep_tokens| DirectoryEdit::SetPassword {
         user: "bob".into(),
-        password: hash("y"),
+        password: test_password_hash("y"),
         keep_tokens,
     };
     apply_edit(&mut directory, 7, set(true)).unwrap();
@@ -193,7 +196,7 @@ fn password_change_revokes_tokens_unless_kept() {
 /// Property: applying all computed changes in order to an empty directory gives the same directory, so the directory
 /// can be loaded from the stored rows.
 #[test]
-fn changes_rebuild_directory() {
+fn replaying_changes_rebuilds_user_directory() {
     for seed in 1..200_u64 {
         let mut random = seed;
         let mut next = |below: u64| {
@@ -209,14 +212,14 @@ fn changes_rebuild_directory() {
                 ["a", "b", ADMINISTRATOR_ROLE][next(3) as usize],
             );
             let wanted = match next(8) {
-                0 => DirectoryEdit::Begin {
+                0 => DirectoryEdit::CreateFirstAdmin {
                     user: user.into(),
-                    password: hash("x"),
+                    password: test_password_hash("x"),
                 },
                 1 => create_user_edit(&user),
                 2 => DirectoryEdit::SetPassword {
                     user: user.into(),
-                    password: hash("z"),
+                    password: test_password_hash("z"),
                     keep_tokens: next(2) == 0,
                 },
                 3 => DirectoryEdit::DeleteUser(user.into()),
@@ -238,7 +241,7 @@ fn changes_rebuild_directory() {
             }
             assert_eq!(directory, again);
             let administrators = directory
-                .bindings()
+                .role_bindings()
                 .filter(|(role, _)| *role == ADMINISTRATOR_ROLE)
                 .count();
             assert!(

@@ -1,10 +1,10 @@
-//! Fields that the registry adds to the specification of a version before storing it.
+//! Fields that the registry adds to the MCP server specification of a version before storing it.
 
 use serde_json::{Value, json};
 
 use super::{
-    Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local,
-    relocate_specification, resources_data_id, server_name_from_service, set_own_namespace, set_service_ref,
+    Address, COMPUTED_FIELDS, MCP_ENDPOINT_GROUP, ServiceRef, encode_server_name, is_local_process_server,
+    relocate_specification, resources_data_id, server_name_from_service, set_original_namespace, set_service_ref,
     specification_version, tools_data_id,
 };
 use crate::ai::{Object, format_utc_timestamp, string_field, without_nulls};
@@ -28,7 +28,8 @@ pub enum InvalidEndpointSpec {
     Address,
 }
 
-/// The service that the registry creates for a version that does not reference an existing service.
+/// The service that the registry creates for an MCP server version that does not reference an existing
+/// service.
 pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> ServiceRef {
     ServiceRef {
         namespace: namespace.as_public_str().to_owned(),
@@ -38,12 +39,12 @@ pub fn generated_service(namespace: &NamespaceId, name: &str, version: &str) -> 
     }
 }
 
-/// The address of [`generated_service`], if the version was released with a direct address.
+/// The address of [`generated_service`], if the MCP server version was released with a direct address.
 pub fn direct_address(server: &Object) -> Option<Address> {
-    address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
+    parse_address(server.get(DIRECT_ENDPOINT_FIELD)?.as_object()?)
 }
 
-fn address(data: &Object) -> Option<Address> {
+fn parse_address(data: &Object) -> Option<Address> {
     let port = match data.get("port")? {
         Value::String(port) => port.trim().parse().ok()?,
         port => u16::try_from(port.as_u64()?).ok()?,
@@ -51,7 +52,7 @@ fn address(data: &Object) -> Option<Address> {
     Some((string_field(data, "address")?.to_owned(), port))
 }
 
-/// Adds to a client's specification the reference to the service that contains its addresses.
+/// Adds a reference to the backend service to an MCP server specification sent by a client.
 ///
 /// # Errors
 /// See [`InvalidEndpointSpec`].
@@ -61,25 +62,25 @@ pub fn add_service_reference(
     namespace: &NamespaceId,
 ) -> Result<Object, InvalidEndpointSpec> {
     let mut server = without_nulls(given.clone());
-    // Clients read a server, modify it and send the entire object back, possibly to another namespace.
+    // Clients read an MCP server, modify it and send the entire object back, possibly to another namespace.
     if string_field(&server, "namespaceId").is_some() {
         relocate_specification(&mut server, None, namespace);
     }
     server.retain(|name, _| !COMPUTED_FIELDS.contains(&name.as_str()));
     let mut direct = direct_address(&server);
     server.remove(DIRECT_ENDPOINT_FIELD);
-    if !is_local(&server) {
+    if !is_local_process_server(&server) {
         let name = string_field(&server, "name").unwrap_or_default();
-        let made = generated_service(
+        let created = generated_service(
             namespace,
             name,
             specification_version(&server).unwrap_or_default(),
         );
         let sent_back = server.get("remoteServerConfig");
-        let sent_back = sent_back.and_then(|remote| ServiceRef::read(remote.get("serviceRef")?));
+        let sent_back = sent_back.and_then(|remote| ServiceRef::parse(remote.get("serviceRef")?));
         let with_protocol = |protocol| ServiceRef {
             protocol,
-            ..made.clone()
+            ..created.clone()
         };
         let service = match (endpoint.map(read_endpoint).transpose()?, sent_back) {
             (Some(Endpoint::Service(service)), _) => service,
@@ -87,15 +88,15 @@ pub fn add_service_reference(
                 direct = Some(address);
                 with_protocol(protocol)
             }
-            // The specification is either a new version that reuses the address of an earlier one, or a version from
-            // rnacos 0.3, which did not encode names.
+            // The MCP server specification is either a new version that reuses the address of an earlier one,
+            // or a version from rnacos 0.3, which did not encode names.
             (None, Some(service))
                 if server_name_from_service(&service.service).as_deref() == Some(name)
                     && (direct.is_some() || validate::service_name(&service.service).is_err()) =>
             {
                 with_protocol(service.protocol)
             }
-            (None, service) => service.unwrap_or_else(|| made.clone()),
+            (None, service) => service.unwrap_or_else(|| created.clone()),
         };
         if let Some((address, port)) = direct.filter(|_| service == with_protocol(service.protocol.clone())) {
             server.insert(
@@ -105,11 +106,11 @@ pub fn add_service_reference(
         }
         set_service_ref(&mut server, &service);
     }
-    set_own_namespace(&mut server, namespace);
+    set_original_namespace(&mut server, namespace);
     Ok(server)
 }
 
-/// Where a version is served.
+/// The backend of an MCP server version: a service or a fixed address.
 enum Endpoint {
     /// Served by the instances of a service.
     Service(ServiceRef),
@@ -124,7 +125,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
         .as_deref()
     {
         Some("REF") => data
-            .and_then(ServiceRef::read)
+            .and_then(ServiceRef::parse)
             .map(Endpoint::Service)
             .ok_or(InvalidEndpointSpec::Reference),
         Some("DIRECT") => {
@@ -133,7 +134,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
                 .ok_or(InvalidEndpointSpec::Address)?;
             let protocol = string_field(data, "transportProtocol").map(str::to_owned);
             Ok(Endpoint::Direct(
-                address(data).ok_or(InvalidEndpointSpec::Address)?,
+                parse_address(data).ok_or(InvalidEndpointSpec::Address)?,
                 protocol,
             ))
         }
@@ -141,7 +142,7 @@ fn read_endpoint(endpoint: &Object) -> Result<Endpoint, InvalidEndpointSpec> {
     }
 }
 
-/// Adds the ID, the timestamp, and the references to its tools and resources to a specification.
+/// Adds the ID, the timestamp, and the references to its tools and resources to an MCP server specification.
 pub fn add_generated_fields(
     server: &mut Object,
     id: &str,
@@ -185,15 +186,15 @@ mod tests {
     use super::*;
     use crate::ai::mcp::backend_service_ref;
 
-    fn object(value: &Value) -> Object {
+    fn json_object(value: &Value) -> Object {
         value.as_object().cloned().expect("an object")
     }
 
     #[test]
     fn direct_address_survives_namespace_change() {
         let (test, prod) = (NamespaceId::new("test"), NamespaceId::new("prod"));
-        let given = object(&json!({"name": "pay", "version": "1"}));
-        let direct = object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
+        let given = json_object(&json!({"name": "pay", "version": "1"}));
+        let direct = json_object(&json!({"type": "direct", "data": {"address": "10.0.0.1", "port": " 80"}}));
         let mut stored = add_service_reference(&given, Some(&direct), &test).expect("it is complete");
         stored.insert("version".to_owned(), "2".into());
         let copy = add_service_reference(&stored, None, &prod).expect("it is complete");
@@ -205,13 +206,13 @@ mod tests {
 
         let other =
             json!({"type": "REF", "data": {"namespaceId": "test", "groupName": "g", "serviceName": "s"}});
-        let referring = add_service_reference(&copy, Some(&object(&other)), &prod).expect("it is complete");
+        let referring = add_service_reference(&copy, Some(&json_object(&other)), &prod).expect("it is complete");
         assert_eq!(direct_address(&referring), None);
         assert_eq!(
             backend_service_ref(&referring).map(|it| it.namespace).as_deref(),
             Some("test")
         );
-        let no_port = object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
+        let no_port = json_object(&json!({"type": "DIRECT", "data": {"address": "10.0.0.1", "port": 70_000}}));
         assert_eq!(
             add_service_reference(&given, Some(&no_port), &test),
             Err(InvalidEndpointSpec::Address)

@@ -1,10 +1,10 @@
-//! Scenarios with few nodes, message by message.
+//! Deterministic replication tests on small clusters, with explicit message delivery.
 
 use std::collections::BTreeMap;
 
 use crate::distro::{CLIENT_REDO_WAIT_MS, CLOCK_START_MS, Distro, GRACE_PERIOD_MS, OutgoingMessage};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Stamp, StampClock};
+use crate::naming::{Filter, Instance, LogicalTimes, Origin, Owner, Registry, Timestamp, TimestampClock};
 
 /// The wall clock at the start.
 const START_WALL_CLOCK_MS: u64 = 1_000_000_000;
@@ -41,7 +41,7 @@ impl DistroTestCluster {
         let node = Node {
             registry: Registry::new(
                 me,
-                StampClock::new(START_WALL_CLOCK_MS + self.now_ms, CLOCK_START_MS),
+                TimestampClock::new(START_WALL_CLOCK_MS + self.now_ms, CLOCK_START_MS),
             ),
             distro: Distro::new(me, 1..=count, CLOCK_START_MS),
             started_ms: self.now_ms,
@@ -88,12 +88,12 @@ impl DistroTestCluster {
 
     /// Delivers all messages sent so far. Returns false if there were none.
     fn deliver_pending_messages(&mut self) -> bool {
-        let mut under_way = Vec::new();
+        let mut in_flight = Vec::new();
         for (id, node) in &mut self.nodes {
-            under_way.extend(node.distro.take_outgoing().into_iter().map(|out| (*id, out)));
+            in_flight.extend(node.distro.take_outgoing().into_iter().map(|out| (*id, out)));
         }
-        let any = !under_way.is_empty();
-        for (from, OutgoingMessage { to, message }) in under_way {
+        let any = !in_flight.is_empty();
+        for (from, OutgoingMessage { to, message }) in in_flight {
             if self.nodes.contains_key(&to) {
                 self.with_node(to, |node, now_ms| {
                     node.distro.on_message(now_ms, &mut node.registry, from, message);
@@ -147,8 +147,8 @@ fn service() -> ServiceKey {
 #[test]
 fn node_finishes_loading_from_peers_without_records() {
     let mut nodes = DistroTestCluster::with_node_count(3);
-    nodes.register(1, &Owner::Beats, 1);
-    nodes.register(2, &Owner::Beats, 2);
+    nodes.register(1, &Owner::Heartbeats, 1);
+    nodes.register(2, &Owner::Heartbeats, 2);
     nodes.advance_time(40_000);
     assert!(!nodes.lists_service(1), "no beats came");
     nodes.stop_node(3);
@@ -166,7 +166,7 @@ fn only_full_cluster_restart_waits_for_clients() {
     for id in 1..=3 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     nodes.advance_time(1_000);
@@ -182,7 +182,7 @@ fn only_full_cluster_restart_waits_for_clients() {
     nodes.stop_node(2);
     nodes.start_node(2, 3);
     nodes.with_node(2, |node, now_ms| {
-        node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+        node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
     });
     nodes.advance_time(1_000);
     assert!(!awaits(&mut nodes, 2), "the others have told it");
@@ -190,14 +190,14 @@ fn only_full_cluster_restart_waits_for_clients() {
 }
 
 #[test]
-fn local_drop_is_not_stamped_newer_by_other_nodes() {
+fn local_drop_is_not_timestamped_newer_by_other_nodes() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.register(1, &Owner::Connection("d".into()), 1);
     nodes.advance_time(1_000);
     nodes.stop_node(3);
     nodes.advance_time(GRACE_PERIOD_MS + 1_000);
-    let stamps = [1, 2].map(|id| nodes.with_node(id, |node, _| node.registry.service_stamps(&service())));
+    let stamps = [1, 2].map(|id| nodes.with_node(id, |node, _| node.registry.service_timestamps(&service())));
     let [Some((dropped, one)), Some((_, two))] = stamps else {
         panic!("the service is there: {stamps:?}");
     };
@@ -285,7 +285,7 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
     for id in 1..=2 {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     }
     // The node restarts either immediately, or long after the other nodes have found that no node has complete data.
@@ -307,19 +307,19 @@ fn wiped_node_waits_for_clients_as_long_as_peers() {
 }
 
 #[test]
-fn stamps_exceed_intermediate_stamps_of_other_nodes() {
+fn timestamps_exceed_intermediate_timestamps_of_other_nodes() {
     let mut nodes = DistroTestCluster::with_node_count(3);
     let stamp = |nodes: &mut DistroTestCluster, id| {
         nodes.with_node(id, |node, _| {
-            node.registry.service_stamps(&service()).map(|(_, stamp)| stamp)
+            node.registry.service_timestamps(&service()).map(|(_, stamp)| stamp)
         })
     };
     // The logical time of node 1 is ahead, and the others do not know that yet.
     let ahead = LogicalTimes {
-        lists: Stamp(2 * START_WALL_CLOCK_MS),
+        lists: Timestamp(2 * START_WALL_CLOCK_MS),
         ..LogicalTimes::default()
     };
-    nodes.with_node(1, |node, now_ms| node.registry.observe_times(now_ms, ahead));
+    nodes.with_node(1, |node, now_ms| node.registry.advance_clocks(now_ms, ahead));
     nodes.register(3, &Owner::Connection("c".into()), 1);
     nodes.advance_time(100);
     let between = stamp(&mut nodes, 1);
@@ -328,7 +328,7 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
     for id in 1..=3 {
         assert!(stamp(&mut nodes, id) > between, "node {id}");
     }
-    // A member that was down when a stamp was sent receives it later.
+    // A member that was down when a timestamp was sent receives it later.
     nodes.stop_node(2);
     nodes.register(3, &Owner::Connection("c".into()), 3);
     nodes.advance_time(3_000);
@@ -346,21 +346,21 @@ fn stamps_exceed_intermediate_stamps_of_other_nodes() {
 #[test]
 fn deregistration_wins_despite_peer_clock_ahead() {
     let mut nodes = DistroTestCluster::with_node_count(2);
-    nodes.register(2, &Owner::Beats, 1);
+    nodes.register(2, &Owner::Heartbeats, 1);
     nodes.advance_time(1_000);
     nodes.partition(1, 2);
     nodes.with_node(1, |node, now_ms| {
         let mut times = node.registry.logical_times(now_ms);
         times.lists.0 += 60_000;
-        node.registry.observe_times(
+        node.registry.advance_clocks(
             now_ms,
             LogicalTimes {
-                records: Stamp(0),
+                records: Timestamp(0),
                 ..times
             },
         );
     });
-    nodes.register(1, &Owner::Beats, 1);
+    nodes.register(1, &Owner::Heartbeats, 1);
     nodes.advance_time(100);
     nodes.with_node(2, |node, now_ms| {
         let endpoint = Endpoint::new("10.0.0.1", 1, "");
@@ -390,7 +390,7 @@ fn node_with_unreachable_members_waits_for_clients() {
 #[test]
 fn node_keeps_loading_until_members_are_known() {
     let me = Origin { node: 1, boot: 1 };
-    let mut registry = Registry::new(me, StampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
+    let mut registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
     let mut distro = Distro::new(me, [], CLOCK_START_MS);
     drop(distro.poll(CLOCK_START_MS + 60_000, &mut registry));
     assert!(distro.is_loading());
@@ -400,7 +400,7 @@ fn node_keeps_loading_until_members_are_known() {
 }
 
 #[test]
-fn client_wait_ends_at_own_deadline_or_with_complete_peer() {
+fn reregistration_wait_ends_on_timeout_or_full_load_from_peer() {
     let mut nodes = DistroTestCluster::default();
     let awaits = |nodes: &mut DistroTestCluster, id| {
         nodes.with_node(id, |node, now_ms| node.distro.is_waiting_for_clients(now_ms))
@@ -408,7 +408,7 @@ fn client_wait_ends_at_own_deadline_or_with_complete_peer() {
     let start = |nodes: &mut DistroTestCluster, id| {
         nodes.start_node(id, 3);
         nodes.with_node(id, |node, now_ms| {
-            node.distro.wait_for_clients(now_ms + CLIENT_REDO_WAIT_MS)
+            node.distro.set_reregistration_deadline(now_ms + CLIENT_REDO_WAIT_MS)
         });
     };
     start(&mut nodes, 1);
@@ -432,7 +432,7 @@ fn client_wait_ends_at_own_deadline_or_with_complete_peer() {
 #[test]
 fn stream_from_unknown_member_is_rejected() {
     let me = Origin { node: 1, boot: 1 };
-    let registry = Registry::new(me, StampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
+    let registry = Registry::new(me, TimestampClock::new(START_WALL_CLOCK_MS, CLOCK_START_MS));
     let mut distro = Distro::new(me, [], CLOCK_START_MS);
     assert!(!distro.on_connected(CLOCK_START_MS, &registry, 2));
     assert!(distro.take_outgoing().is_empty());

@@ -1,13 +1,14 @@
 //! Simulates several nodes, their clients and a faulty network in virtual time, controlled by a seed.
 //!
-//! Nodes crash, alone or all together, lose their disks, are suspended, or are partitioned. Clients register, send
-//! heartbeats, move, deregister and die. Meanwhile, the stamps of a service may only increase on each node, and every
-//! node that serves reads must list all live instances. After all faults are healed, all nodes must list exactly these
-//! instances, with stamps above those of any other list that a node has ever served.
+//! Nodes crash, alone or all together, lose their disks, are suspended, or are partitioned. Clients register,
+//! send heartbeats, move, deregister and die. Meanwhile, the timestamps of a service may only increase on
+//! each node, and every node that serves reads must list all live instances. After all faults are healed, all
+//! nodes must list exactly these instances, with timestamps above those of any other list that a node has
+//! ever served.
 //!
 //! `DISTRO_SEEDS=2000 cargo test -p domain --lib distro::tests::sim` runs longer; `DISTRO_SEED=7` runs one.
 
-mod late;
+mod slow_clients;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -16,10 +17,10 @@ use rand::rngs::StdRng;
 use rand::{RngExt, SeedableRng};
 
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
-use crate::naming::bugs::{Bug, set_enabled_bug};
+use crate::naming::injected_bugs::{Bug, set_enabled_bug};
 use crate::naming::{
     Batch, Clocks, Digest, Filter, HeartbeatResult, Instance, Origin, Owner, Registry, RegistryEvent,
-    Revision, Stamp, StampClock,
+    Revision, Timestamp, TimestampClock,
 };
 
 use crate::distro::{
@@ -43,18 +44,18 @@ struct Node {
     boot: u64,
     /// When the node started. Its monotonic clock counts from here.
     started_ms: u64,
-    /// Offset of its wall clock.
+    /// Offset of the node's wall clock, in milliseconds.
     skew_ms: u64,
-    stamps: BTreeMap<ServiceKey, Stamp>,
+    stamps: BTreeMap<ServiceKey, Timestamp>,
     /// True if the disk was lost.
     wiped: bool,
-    /// Saved records of its previous run, until they are restored or discarded.
+    /// Saved records of the node's previous run, until they are restored or discarded.
     last_known: Option<Batch>,
 }
 
 enum ClientTransport {
     /// Sends heartbeats over HTTP.
-    Beats { next_ms: u64 },
+    Heartbeats { next_ms: u64 },
     /// A connection to a node, or the time of the next attempt to connect.
     Connected {
         to: Option<(u64, Arc<str>)>,
@@ -65,7 +66,7 @@ enum ClientTransport {
 struct Client {
     service: ServiceKey,
     endpoint: Endpoint,
-    way: ClientTransport,
+    transport: ClientTransport,
     /// Since when the instance has been registered without interruption.
     known_since: Option<u64>,
     alive: bool,
@@ -79,22 +80,22 @@ struct DistroSimulation {
     now_ms: u64,
     nodes: BTreeMap<u64, Node>,
     clients: Vec<Client>,
-    wires: BTreeMap<(u64, u64), VecDeque<(u64, Message)>>,
+    links: BTreeMap<(u64, u64), VecDeque<(u64, Message)>>,
     cut: BTreeMap<(u64, u64), u64>,
     /// When the last network partition was healed.
-    mended_ms: u64,
+    healed_ms: u64,
     /// Pairs of nodes with an open stream.
     streams: BTreeSet<(u64, u64)>,
     connections: u64,
-    /// For each list of a service, the highest stamp with which any node has shown it.
-    ever: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Stamp>>,
+    /// For each instance list of a service, the highest timestamp with which any node has shown it.
+    highest_timestamps: BTreeMap<ServiceKey, BTreeMap<HealthByPort, Timestamp>>,
     /// The state of a service that each node showed at the last check.
-    looked: BTreeMap<(u64, ServiceKey), Option<(Stamp, Stamp)>>,
+    last_views: BTreeMap<(u64, ServiceKey), Option<(Timestamp, Timestamp)>>,
     services: Vec<ServiceKey>,
-    /// Maximum number of clients at a time. If it is small, nodes are often without any.
+    /// Maximum number of clients at a time. With a small value, nodes often have no clients.
     clients_max: usize,
     /// True if nodes persist their records.
-    keeps: bool,
+    persists_records: bool,
     trace: bool,
 }
 
@@ -112,9 +113,9 @@ fn ordered_node_pair(a: u64, b: u64) -> (u64, u64) {
 /// The persistent state of a node.
 #[derive(Clone, Copy, Default)]
 struct PersistedClockState {
-    /// Reserved upper bound, far above all list stamps (logical timestamps) that the node has issued.
+    /// Reserved upper bound, far above all instance list timestamps that the node has issued.
     reserved: u64,
-    /// How far the operation clock is ahead of the wall clock, in milliseconds.
+    /// How far the logical clock for client operations is ahead of the wall clock, in milliseconds.
     ahead_ms: u64,
 }
 
@@ -122,13 +123,12 @@ fn wall_clock_ms(now_ms: u64, skew_ms: u64) -> u64 {
     1_000_000_000 + now_ms + skew_ms
 }
 
-/// Creates a freshly started node.
-fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
+fn new_simulated_node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState) -> Node {
     let me = Origin { node: id, boot };
     let wall_ms = wall_clock_ms(now_ms, skew_ms);
     let clocks = Clocks {
-        lists: StampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
-        records: StampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
+        lists: TimestampClock::new(wall_ms.max(mark.reserved), CLOCK_START_MS),
+        records: TimestampClock::new(wall_ms + mark.ahead_ms, CLOCK_START_MS),
     };
     Node {
         registry: Registry::new(me, clocks),
@@ -144,7 +144,6 @@ fn node(id: u64, boot: u64, now_ms: u64, skew_ms: u64, mark: PersistedClockState
 }
 
 impl Node {
-    /// Whether the node serves reads.
     fn serves_reads(&self, now_ms: u64) -> bool {
         self.up && !self.distro.is_loading() && !self.distro.is_waiting_for_clients(now_ms)
     }
@@ -155,7 +154,7 @@ impl DistroSimulation {
         let mut random = StdRng::seed_from_u64(seed);
         let nodes = (1..=NODES).map(|id| {
             let skew_ms = random.random_range(0..20_000);
-            (id, node(id, 1, 0, skew_ms, PersistedClockState::default()))
+            (id, new_simulated_node(id, 1, 0, skew_ms, PersistedClockState::default()))
         });
         DistroSimulation {
             seed,
@@ -163,16 +162,16 @@ impl DistroSimulation {
             random,
             now_ms: 0,
             clients: Vec::new(),
-            wires: BTreeMap::new(),
+            links: BTreeMap::new(),
             cut: BTreeMap::new(),
-            mended_ms: 0,
+            healed_ms: 0,
             streams: BTreeSet::new(),
             connections: 0,
-            ever: BTreeMap::new(),
-            looked: BTreeMap::new(),
+            highest_timestamps: BTreeMap::new(),
+            last_views: BTreeMap::new(),
             services: (0..SERVICES).map(service).collect(),
             clients_max: if seed.is_multiple_of(3) { 4 } else { 60 },
-            keeps: false,
+            persists_records: false,
             trace: std::env::var_os("DISTRO_TRACE").is_some(),
         }
     }
@@ -193,8 +192,8 @@ impl DistroSimulation {
             self.step();
         }
         self.assert_nodes_agree();
-        self.assert_current_stamps_are_highest();
-        // A change may be in flight at any moment, but none takes a second.
+        self.assert_current_timestamps_are_highest();
+        // A change may be in flight at any moment, but is delivered in less than a second.
         let end = self.now_ms + 1_000;
         while !self.replicas_match_origins() {
             assert!(
@@ -217,7 +216,6 @@ impl DistroSimulation {
         self.clients.iter().filter(|client| client.alive).count()
     }
 
-    /// The current time on a node.
     fn node_time_ms(&self, id: u64) -> u64 {
         CLOCK_START_MS + self.now_ms - self.nodes[&id].started_ms
     }
@@ -263,7 +261,7 @@ impl DistroSimulation {
         }
         let other = id % NODES + 1;
         if self.random_chance(6) {
-            // Shorter than the grace period, so no records may be dropped.
+            // Shorter than the grace period, so no instance records may be dropped.
             let until = self.now_ms + self.random.random_range(100..12_000);
             self.trace(|| format!("cut {id} {other} until {until}"));
             self.cut.entry(ordered_node_pair(id, other)).or_insert(until);
@@ -281,7 +279,7 @@ impl DistroSimulation {
         self.now_ms += STEP_MS;
         let now = self.now_ms;
         if !self.cut.is_empty() {
-            self.mended_ms = now;
+            self.healed_ms = now;
         }
         self.cut.retain(|_, until| *until > now);
         self.connect_streams();
@@ -311,7 +309,7 @@ impl DistroSimulation {
                         assert!(stamp > last, "seed {}: a stamp does not rise", self.seed);
                     }
                     // In the simulation the connection is always alive and responds immediately.
-                    RegistryEvent::Covered(connection) => {
+                    RegistryEvent::HiddenByTombstone(connection) => {
                         node.registry.reregister_hidden_instances(now, &connection)
                     }
                     _ => {}
@@ -322,35 +320,34 @@ impl DistroSimulation {
             }
             self.send_outgoing_messages(id);
         }
-        self.check_views();
+        self.record_served_lists();
     }
 
-    /// Sends the messages of a node.
     fn send_outgoing_messages(&mut self, id: u64) {
         let Some(node) = self.nodes.get_mut(&id) else {
             return;
         };
         for OutgoingMessage { to, message } in node.distro.take_outgoing() {
             let at = self.now_ms + self.random.random_range(0..300);
-            let wire = self.wires.entry((id, to)).or_default();
+            let wire = self.links.entry((id, to)).or_default();
             // Messages on a stream keep their order.
             let at = wire.back().map_or(at, |(last, _)| at.max(*last));
             wire.push_back((at, message));
         }
     }
 
-    fn is_linked(&self, a: u64, b: u64) -> bool {
+    fn can_nodes_communicate(&self, a: u64, b: u64) -> bool {
         self.nodes[&a].up && self.nodes[&b].up && !self.cut.contains_key(&ordered_node_pair(a, b))
     }
 
     fn connect_streams(&mut self) {
         for a in 1..=NODES {
             for b in a + 1..=NODES {
-                if self.streams.contains(&(a, b)) || !self.is_linked(a, b) {
+                if self.streams.contains(&(a, b)) || !self.can_nodes_communicate(a, b) {
                     continue;
                 }
-                self.wires.remove(&(a, b));
-                self.wires.remove(&(b, a));
+                self.links.remove(&(a, b));
+                self.links.remove(&(b, a));
                 self.streams.insert((a, b));
                 for (id, peer) in [(a, b), (b, a)] {
                     let now = self.node_time_ms(id);
@@ -365,14 +362,14 @@ impl DistroSimulation {
     }
 
     fn deliver_messages(&mut self) {
-        let wires: Vec<(u64, u64)> = self.wires.keys().copied().collect();
+        let wires: Vec<(u64, u64)> = self.links.keys().copied().collect();
         for (from, to) in wires {
             // A network partition delays messages, as with TCP. They are lost only if the stream is closed.
-            if !self.streams.contains(&ordered_node_pair(from, to)) || !self.is_linked(from, to) {
+            if !self.streams.contains(&ordered_node_pair(from, to)) || !self.can_nodes_communicate(from, to) {
                 continue;
             }
             loop {
-                let wire = self.wires.entry((from, to)).or_default();
+                let wire = self.links.entry((from, to)).or_default();
                 if wire.front().is_none_or(|(at, _)| *at > self.now_ms) {
                     break;
                 }
@@ -417,7 +414,7 @@ impl DistroSimulation {
         }
         let (now, mut random) = (self.now_ms, self.random.random_range(0..3_000));
         for client in &mut self.clients {
-            if let ClientTransport::Connected { to, next_ms } = &mut client.way
+            if let ClientTransport::Connected { to, next_ms } = &mut client.transport
                 && to.as_ref().is_some_and(|(node, _)| *node == id)
             {
                 (*to, *next_ms) = (None, now + random);
@@ -450,10 +447,10 @@ impl DistroSimulation {
             let held = !old.wiped;
             let all = old.registry.newest_revision();
             let disk = old.registry.initial_sync_batch(Revision(0), all, usize::MAX);
-            *old = node(id, old.boot + 1, now, old.skew_ms, mark);
-            old.last_known = (held && self.keeps).then_some(disk);
+            *old = new_simulated_node(id, old.boot + 1, now, old.skew_ms, mark);
+            old.last_known = (held && self.persists_records).then_some(disk);
             if held {
-                old.distro.wait_for_clients(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
+                old.distro.set_reregistration_deadline(CLOCK_START_MS + CLIENT_REDO_WAIT_MS);
             }
         }
     }
@@ -462,15 +459,15 @@ impl DistroSimulation {
 
     fn new_client(&mut self) {
         let place = self.random.random_range(0..SERVICES);
-        let way = if self.random_chance(500) {
-            ClientTransport::Beats { next_ms: 0 }
+        let transport = if self.random_chance(500) {
+            ClientTransport::Heartbeats { next_ms: 0 }
         } else {
             ClientTransport::Connected { to: None, next_ms: 0 }
         };
         self.clients.push(Client {
             service: service(place),
             endpoint: Endpoint::new("10.0.0.1", self.clients.len() as u16, ""),
-            way,
+            transport,
             known_since: None,
             alive: true,
             deregistered: None,
@@ -494,7 +491,7 @@ impl DistroSimulation {
     fn responsible_node(&self, id: u64, service: &ServiceKey) -> u64 {
         let living: Vec<u64> = self.nodes[&id].distro.live_members().collect();
         let chosen = responsible_member(service, living).unwrap_or(id);
-        let serves = self.is_linked(id, chosen) && !self.nodes[&chosen].distro.is_loading();
+        let serves = self.can_nodes_communicate(id, chosen) && !self.nodes[&chosen].distro.is_loading();
         if chosen == id || serves { chosen } else { id }
     }
 
@@ -514,7 +511,7 @@ impl DistroSimulation {
         );
         let here = self.node_time_ms(asked);
         let registry = &mut self.nodes.get_mut(&asked).expect("one of them").registry;
-        let knows = registry.origins().any(|(known, ..)| known == origin);
+        let knows = registry.replicated_origins().any(|(known, ..)| known == origin);
         if let Some(record) = record.filter(|_| knows) {
             registry.apply_record(here, origin, record);
         }
@@ -525,13 +522,13 @@ impl DistroSimulation {
         let now = self.now_ms;
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
-        match &client.way {
-            ClientTransport::Beats { next_ms } if client.alive && now >= *next_ms => {
+        match &client.transport {
+            ClientTransport::Heartbeats { next_ms } if client.alive && now >= *next_ms => {
                 let Some(id) = self.pick_available_node() else {
                     return;
                 };
                 let handler = self.responsible_node(id, &service);
-                let above = self.nodes[&id].registry.highest_stamp(&service, &endpoint);
+                let highest_known_timestamp = self.nodes[&id].registry.highest_timestamp(&service, &endpoint);
                 let there = self.node_time_ms(handler);
                 let node = self.nodes.get_mut(&handler).expect("one of them");
                 let beat = node.registry.heartbeat(there, &service, &endpoint, None);
@@ -541,11 +538,11 @@ impl DistroSimulation {
                     let registration = crate::naming::Registration {
                         instance: Instance::default(),
                         healthy: true,
-                        above,
+                        highest_known_timestamp,
                     };
                     let registered = node.registry.register_forwarded(
                         there,
-                        &Owner::Beats,
+                        &Owner::Heartbeats,
                         &service,
                         &endpoint,
                         registration,
@@ -562,7 +559,7 @@ impl DistroSimulation {
                     self.seed
                 );
                 let client = &mut self.clients[place];
-                client.way = ClientTransport::Beats { next_ms: now + 5_000 };
+                client.transport = ClientTransport::Heartbeats { next_ms: now + 5_000 };
                 client.known_since.get_or_insert(now);
             }
             ClientTransport::Connected { to: None, next_ms } if client.alive && now >= *next_ms => {
@@ -581,7 +578,7 @@ impl DistroSimulation {
                     .register(there, &owner, &service, &endpoint, instance, true);
                 registered.expect("ephemeral");
                 let client = &mut self.clients[place];
-                client.way = ClientTransport::Connected {
+                client.transport = ClientTransport::Connected {
                     to: Some((id, connection)),
                     next_ms: 0,
                 };
@@ -598,7 +595,7 @@ impl DistroSimulation {
 
     /// The client opens a new connection before it closes the old one.
     fn switch_connection(&mut self, place: usize) {
-        let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way else {
+        let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].transport else {
             return;
         };
         let old = to.take();
@@ -612,14 +609,14 @@ impl DistroSimulation {
         }
         let client = &mut self.clients[place];
         // Other nodes may learn of the end of the old connection before or after they learn of the new one.
-        let held = matches!(client.way, ClientTransport::Connected { to: Some(_), .. });
+        let held = matches!(client.transport, ClientTransport::Connected { to: Some(_), .. });
         client.known_since = held.then_some(now);
     }
 
     /// Suspends the heartbeats of a client for so long that its instance becomes unhealthy or is removed.
     fn suspend_heartbeats(&mut self, place: usize) {
         let until = self.now_ms + self.random.random_range(10_000..40_000);
-        if let ClientTransport::Beats { next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Heartbeats { next_ms } = &mut self.clients[place].transport {
             *next_ms = until;
             self.clients[place].known_since = None;
         }
@@ -627,7 +624,7 @@ impl DistroSimulation {
 
     /// The connection is interrupted, and the client connects again.
     fn drop_connection(&mut self, place: usize) {
-        if matches!(self.clients[place].way, ClientTransport::Connected { .. }) {
+        if matches!(self.clients[place].transport, ClientTransport::Connected { .. }) {
             self.clients[place].known_since = None;
             self.disconnect(place);
         }
@@ -635,7 +632,7 @@ impl DistroSimulation {
 
     fn disconnect(&mut self, place: usize) {
         let now = self.now_ms;
-        if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].way {
+        if let ClientTransport::Connected { to, next_ms } = &mut self.clients[place].transport {
             *next_ms = now + 500;
             if let Some((id, connection)) = to.take() {
                 let there = self.node_time_ms(id);
@@ -649,22 +646,22 @@ impl DistroSimulation {
         let now = self.now_ms;
         let client = &self.clients[place];
         let (service, endpoint) = (client.service.clone(), client.endpoint.clone());
-        let connection = match &client.way {
+        let connection = match &client.transport {
             ClientTransport::Connected {
                 to: Some((_, connection)),
                 ..
             } => Some(Arc::clone(connection)),
             _ => None,
         };
-        let (asked, id) = match &client.way {
+        let (asked, id) = match &client.transport {
             ClientTransport::Connected {
                 to: Some((id, _)), ..
             } => (*id, *id),
             ClientTransport::Connected { .. } => return,
-            // Of two operations on nodes that have not exchanged messages in between, either may win. A client that
-            // waits for a second gets the higher stamp.
-            ClientTransport::Beats { next_ms } if *next_ms > now + 4_000 => return,
-            ClientTransport::Beats { .. } => match self.pick_available_node() {
+            // The order of two operations on different nodes is undefined until the nodes exchange messages.
+            // Waiting one second gives the later operation the higher timestamp.
+            ClientTransport::Heartbeats { next_ms } if *next_ms > now + 4_000 => return,
+            ClientTransport::Heartbeats { .. } => match self.pick_available_node() {
                 Some(id) => (id, self.responsible_node(id, &service)),
                 None => return,
             },
@@ -685,7 +682,6 @@ impl DistroSimulation {
 
     // Invariants.
 
-    /// The instances that a node shows.
     fn visible_instances(node: &Node, service: &ServiceKey) -> HealthByPort {
         let view = node.registry.view(service, &Filter::default());
         let hosts = view.unwrap_or_default().hosts;
@@ -696,18 +692,19 @@ impl DistroSimulation {
     fn trace_records(&self, client: &Client) {
         for (id, node) in self.nodes.iter().filter(|(_, node)| node.up) {
             let living: Vec<u64> = node.distro.live_members().collect();
-            let entry = node.registry.entry(&client.service, &client.endpoint);
+            let entry = node.registry.instance_entry(&client.service, &client.endpoint);
             self.trace(|| format!("node {id} with {living:?}: {entry:#?}"));
         }
     }
 
-    /// No node may show a deregistered instance if it can have received the deregistration.
+    /// Asserts that a node no longer lists a deregistered instance once the deregistration has had time to
+    /// reach it.
     fn assert_no_deregistered_instance_returns(&self) {
         const PROPAGATION_MS: u64 = 8_000;
         let gone = self.clients.iter().filter(|client| {
             client
                 .deregistered
-                .is_some_and(|(at, _)| self.now_ms >= at.max(self.mended_ms) + PROPAGATION_MS)
+                .is_some_and(|(at, _)| self.now_ms >= at.max(self.healed_ms) + PROPAGATION_MS)
         });
         for client in gone {
             for (id, node) in self
@@ -737,15 +734,15 @@ impl DistroSimulation {
         const REGISTRATION_SETTLE_MS: u64 = 14_000;
         /// By this time, a node that started during a partition has loaded from all others.
         const PARTITION_RECOVERY_MS: u64 = 2_000;
-        if self.now_ms < self.mended_ms + PARTITION_RECOVERY_MS {
+        if self.now_ms < self.healed_ms + PARTITION_RECOVERY_MS {
             return;
         }
         for client in &self.clients {
             let known = client
                 .known_since
                 .is_some_and(|since| self.now_ms >= since + REGISTRATION_SETTLE_MS);
-            let held = match &client.way {
-                ClientTransport::Beats { .. } => true,
+            let held = match &client.transport {
+                ClientTransport::Heartbeats { .. } => true,
                 ClientTransport::Connected { to, .. } => to.is_some(),
             };
             if !client.alive || !known || !held {
@@ -771,19 +768,19 @@ impl DistroSimulation {
         }
     }
 
-    /// Records the lists that are currently served.
-    fn check_views(&mut self) {
+    /// Records the instance lists that are currently served.
+    fn record_served_lists(&mut self) {
         for (id, node) in &self.nodes {
             if !node.serves_reads(self.node_time_ms(*id)) {
                 continue;
             }
             for service in &self.services {
-                let version = node.registry.service_stamps(service);
+                let version = node.registry.service_timestamps(service);
                 let Some((_, stamp)) = version else { continue };
-                if self.looked.insert((*id, service.clone()), version) == Some(version) {
+                if self.last_views.insert((*id, service.clone()), version) == Some(version) {
                     continue;
                 }
-                let ever = self.ever.entry(service.clone()).or_default();
+                let ever = self.highest_timestamps.entry(service.clone()).or_default();
                 let highest = ever
                     .entry(DistroSimulation::visible_instances(node, service))
                     .or_default();
@@ -792,11 +789,12 @@ impl DistroSimulation {
         }
     }
 
-    /// A client that has received an earlier list, from any node, must accept the current one as newer.
-    fn assert_current_stamps_are_highest(&self) {
+    /// A client that has received an earlier instance list, from any node, must accept the current one as
+    /// newer.
+    fn assert_current_timestamps_are_highest(&self) {
         for (id, node) in &self.nodes {
-            for (service, ever) in &self.ever {
-                let Some((_, stamp)) = node.registry.service_stamps(service) else {
+            for (service, ever) in &self.highest_timestamps {
+                let Some((_, stamp)) = node.registry.service_timestamps(service) else {
                     continue;
                 };
                 let shown = DistroSimulation::visible_instances(node, service);
@@ -836,12 +834,12 @@ impl DistroSimulation {
         }
     }
 
-    /// Returns whether the replicas on every node equal the records of their origins.
+    /// Returns whether the replicas on every node equal the instance records of their origins.
     fn replicas_match_origins(&self) -> bool {
         let nodes = || self.nodes.values();
         nodes().all(|node| {
             nodes().all(|origin| {
-                let theirs = origin.registry.own_digest();
+                let theirs = origin.registry.local_records_digest();
                 let ours = node.registry.origin_digest(origin.registry.local_origin());
                 ours.map_or(*theirs == Digest::default(), |ours| ours == theirs)
             })

@@ -24,38 +24,38 @@ pub(in crate::naming) struct DnsIndex {
     namespaces: Namespaces,
     /// Secret hash seed, so that an attacker cannot construct colliding names.
     seed: u64,
-    /// Keyed by a 128-bit hash of the name. With names as keys, each query would cost an additional cache miss, and
-    /// growing the map would read all names.
+    /// Keyed by a 128-bit hash of the DNS name. With names as keys, each query would cost an additional cache
+    /// miss, and growing the map would read all names.
     nodes: HashMap<u128, DnsNameNode, SeededHashBuilder>,
 }
 
 /// A DNS name. It exists while it has services or child names.
 #[derive(Debug, Default)]
 struct DnsNameNode {
-    /// Number of services with a longer name that ends in this one.
-    below: usize,
+    /// Number of services whose DNS names are subdomains of this name.
+    descendant_count: usize,
     /// Services with this full name, sorted. There is almost always at most one.
     services: Vec<ServiceKey>,
-    /// Cached lookup results, valid until one of the services changes. The second entry is for [`NameForm::Service`], which
+    /// Cached lookup results, valid until one of the services changes. The second entry is for [`DnsNameFormat::Service`], which
     /// only services of the default group have.
-    known: [Option<Resolution>; 2],
+    cached: [Option<Resolution>; 2],
 }
 
 /// The form of a DNS name: which parts of the service key it contains.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum NameForm {
+pub(super) enum DnsNameFormat {
     Full,
     Group,
     Service,
 }
 
-/// The result of resolving a name in one form.
+/// The result of resolving a DNS name in one form.
 #[derive(Clone, Debug)]
 pub(super) enum Resolution {
     Service(Arc<DnsService>),
     /// Several services that differ only in case, none of them in lower case.
-    Disputed,
-    Nobody,
+    Ambiguous,
+    NotFound,
 }
 
 /// The reason why a service is not in the index.
@@ -94,7 +94,7 @@ impl DnsIndex {
         Ok(())
     }
 
-    /// Sets whether a service exists.
+    /// Adds a service to the DNS index, or removes it.
     pub(in crate::naming) fn set_service_exists(&mut self, key: &ServiceKey, exists: bool) {
         if self.check_indexable(key).is_err() {
             return;
@@ -102,7 +102,7 @@ impl DnsIndex {
         let name = full_name(key);
         let mut is_change = true;
         self.update_node(&name, |node| {
-            node.known = Default::default();
+            node.cached = Default::default();
             match (node.services.binary_search(key), exists) {
                 (Err(place), true) => {
                     if node.services.is_empty() {
@@ -119,7 +119,11 @@ impl DnsIndex {
         }
         for (dot, _) in name.match_indices('.') {
             self.update_node(&name[dot + 1..], |node| {
-                node.below = if exists { node.below + 1 } else { node.below - 1 };
+                node.descendant_count = if exists {
+                    node.descendant_count + 1
+                } else {
+                    node.descendant_count - 1
+                };
             });
         }
         if self.nodes.len() < self.nodes.capacity() / SHRINK_FACTOR {
@@ -133,7 +137,7 @@ impl DnsIndex {
             Entry::Vacant(free) => free.insert_entry(DnsNameNode::default()),
         };
         edit(node.get_mut());
-        if node.get().below == 0 && node.get().services.is_empty() {
+        if node.get().descendant_count == 0 && node.get().services.is_empty() {
             node.remove();
         }
     }
@@ -141,37 +145,37 @@ impl DnsIndex {
     /// Invalidates the cached lookups after a visible change to this service.
     pub(in crate::naming) fn invalidate(&mut self, key: &ServiceKey) {
         if let Some(node) = self.nodes.get_mut(&self.hash(full_name(key).as_bytes())) {
-            node.known = Default::default();
+            node.cached = Default::default();
         }
     }
 
-    /// Resolves a name in the given form. Also returns whether it has child names.
+    /// Resolves a DNS name in the given form. Also returns whether it has child names.
     pub(super) fn resolve(
         &mut self,
         name: &str,
-        form: NameForm,
+        form: DnsNameFormat,
         services: &ServiceTable,
     ) -> (Resolution, bool) {
         let hash = self.hash_expanded_name(name, form);
         let Some(node) = hash.and_then(|hash| self.nodes.get_mut(&hash)) else {
-            return (Resolution::Nobody, false);
+            return (Resolution::NotFound, false);
         };
-        let known = node.known[usize::from(form == NameForm::Service)].get_or_insert_with(|| {
+        let known = node.cached[usize::from(form == DnsNameFormat::Service)].get_or_insert_with(|| {
             match select_preferred_service(&node.services, form).map(|key| services.get(key?)) {
                 Ok(Some(service)) => {
                     let view = service.view(&Filter::default());
                     Resolution::Service(Arc::new(DnsService::new(service.key.clone(), view)))
                 }
-                Ok(None) => Resolution::Nobody,
-                Err(AmbiguousName) => Resolution::Disputed,
+                Ok(None) => Resolution::NotFound,
+                Err(AmbiguousName) => Resolution::Ambiguous,
             }
         });
-        (known.clone(), node.below > 0)
+        (known.clone(), node.descendant_count > 0)
     }
 
-    /// Returns the service that a name resolves to in any form, without reading its instances.
+    /// Returns the service that a DNS name resolves to in any form, without reading its instances.
     pub(super) fn owning_service(&self, name: &str) -> Option<&ServiceKey> {
-        let mut winners = NameForm::ALL.into_iter().filter_map(|form| {
+        let mut winners = DnsNameFormat::ALL.into_iter().filter_map(|form| {
             let node = self.nodes.get(&self.hash_expanded_name(name, form)?)?;
             select_preferred_service(&node.services, form).transpose()
         });
@@ -185,7 +189,7 @@ impl DnsIndex {
     }
 
     /// Returns the hash of the full name that a name in this form expands to; `None` if the name is too long for DNS.
-    fn hash_expanded_name(&self, name: &str, form: NameForm) -> Option<u128> {
+    fn hash_expanded_name(&self, name: &str, form: DnsNameFormat) -> Option<u128> {
         let mut buffer = [0; dns::NAME_MAX + DEFAULT_SUFFIX.len()];
         let omitted = form.omitted_suffix();
         let full = buffer.get_mut(..name.len() + omitted.len())?;
@@ -199,45 +203,44 @@ impl DnsIndex {
         xxh3_128_with_seed(name, self.seed)
     }
 
-    /// Number of names.
     #[cfg(test)]
     pub(super) fn len(&self) -> usize {
         self.nodes.len()
     }
 }
 
-impl NameForm {
+impl DnsNameFormat {
     /// All forms, in order of precedence.
-    pub(super) const ALL: [NameForm; 3] = [NameForm::Full, NameForm::Group, NameForm::Service];
+    pub(super) const ALL: [DnsNameFormat; 3] = [DnsNameFormat::Full, DnsNameFormat::Group, DnsNameFormat::Service];
 
     /// Returns the suffix of the full name that this form omits.
     fn omitted_suffix(self) -> &'static str {
         match self {
-            NameForm::Full => "",
-            NameForm::Group => ".public",
-            NameForm::Service => DEFAULT_SUFFIX,
+            DnsNameFormat::Full => "",
+            DnsNameFormat::Group => ".public",
+            DnsNameFormat::Service => DEFAULT_SUFFIX,
         }
     }
 
-    fn is_available_for_service(self, key: &ServiceKey) -> bool {
+    fn can_represent_service(self, key: &ServiceKey) -> bool {
         match self {
-            NameForm::Full => true,
-            NameForm::Group => key.namespace().is_empty(),
-            NameForm::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
+            DnsNameFormat::Full => true,
+            DnsNameFormat::Group => key.namespace().is_empty(),
+            DnsNameFormat::Service => key.namespace().is_empty() && key.group() == ServiceKey::DEFAULT_GROUP,
         }
     }
 
-    /// The name of a service in this form, if it has one.
+    /// The DNS name of a service in this form, if it has one.
     pub(super) fn service_dns_name(self, key: &ServiceKey) -> Option<String> {
         let full = full_name(key);
         let name = full
             .strip_suffix(self.omitted_suffix())
-            .filter(|_| self.is_available_for_service(key))?;
+            .filter(|_| self.can_represent_service(key))?;
         Some(name.to_owned())
     }
 }
 
-/// The name matches several services, and none takes precedence.
+/// The DNS name matches several services, and none takes precedence.
 struct AmbiguousName;
 
 /// Selects among services with the same full name. For `a.b.c`, service `a` in group `b.c` takes precedence over
@@ -245,9 +248,9 @@ struct AmbiguousName;
 /// at every position where they differ, so `DEFAULT_GROUP` does not disqualify it.
 fn select_preferred_service(
     services: &[ServiceKey],
-    form: NameForm,
+    form: DnsNameFormat,
 ) -> Result<Option<&ServiceKey>, AmbiguousName> {
-    let fitting = services.iter().filter(|key| form.is_available_for_service(key));
+    let fitting = services.iter().filter(|key| form.can_represent_service(key));
     let Some(first) = fitting.clone().min_by_key(|key| key.name().len()) else {
         return Ok(None);
     };

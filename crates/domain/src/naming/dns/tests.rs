@@ -9,7 +9,7 @@ use rand::{RngExt as _, SeedableRng as _};
 
 use super::*;
 use crate::model::{Endpoint, NamespaceId};
-use crate::naming::{Instance, Origin, Owner, ServiceMetadata, StampClock};
+use crate::naming::{Instance, Origin, Owner, ServiceMetadata, TimestampClock};
 
 const DEFAULT_GROUP_NAME: &str = ServiceKey::DEFAULT_GROUP;
 
@@ -18,7 +18,7 @@ fn key(namespace: &str, group: &str, name: &str) -> ServiceKey {
 }
 
 fn empty_registry() -> Registry {
-    let mut registry = Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0));
+    let mut registry = Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0));
     registry.set_single_node(true);
     registry
 }
@@ -31,7 +31,7 @@ fn registry_with_services(services: &[&ServiceKey]) -> Registry {
     let mut registry = empty_registry();
     registry.enable_dns_names(&served_namespaces());
     for service in services {
-        registry.set_service(0, service, Some(ServiceMetadata::default()));
+        registry.set_service_settings(0, service, Some(ServiceMetadata::default()));
     }
     registry
 }
@@ -42,7 +42,7 @@ fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, 
         ..Instance::default()
     };
     assert_eq!(
-        registry.register(0, &Owner::Beats, service, &place, instance, healthy),
+        registry.register(0, &Owner::Heartbeats, service, &place, instance, healthy),
         Ok(())
     );
 }
@@ -50,8 +50,8 @@ fn add_instance(registry: &mut Registry, service: &ServiceKey, place: Endpoint, 
 fn resolve_name(registry: &mut Registry, name: &str) -> String {
     match registry.dns_entry(name) {
         DnsEntry::Service(service) => service.key.to_string(),
-        DnsEntry::Ports(service) => format!("ports of {}", service.key),
-        DnsEntry::Above => "above".to_owned(),
+        DnsEntry::Srv(service) => format!("ports of {}", service.key),
+        DnsEntry::EmptyNonTerminal => "above".to_owned(),
         DnsEntry::Missing => "missing".to_owned(),
     }
 }
@@ -106,7 +106,7 @@ fn group_takes_precedence_over_dotted_service_name() {
         registry.dns_name(&dotted, 10),
         Err(DnsNameError::Taken(grouped.clone()))
     );
-    registry.set_service(0, &grouped, None);
+    registry.set_service_settings(0, &grouped, None);
     assert_eq!(resolve_name(&mut registry, "a.b"), "public/DEFAULT_GROUP@@a.b");
 }
 
@@ -120,15 +120,15 @@ fn case_conflict_resolves_to_lower_case_or_nothing() {
         registry.dns_case_conflicts(&lower).collect::<Vec<_>>(),
         [&upper, &title]
     );
-    registry.set_service(0, &lower, None);
+    registry.set_service_settings(0, &lower, None);
     assert_eq!(resolve_name(&mut registry, "pay"), "missing");
-    registry.set_service(0, &upper, None);
+    registry.set_service_settings(0, &upper, None);
     assert_eq!(registry.dns_name(&title, 200).as_deref(), Ok("pay"));
 }
 
 #[test]
 fn ineligible_services_have_no_dns_name() {
-    for (service, why) in [
+    for (service, reason) in [
         (
             key("", DEFAULT_GROUP_NAME, "providers:a.B::"),
             DnsNameError::Characters,
@@ -147,7 +147,7 @@ fn ineligible_services_have_no_dns_name() {
     ] {
         assert_eq!(
             registry_with_services(&[&service]).dns_name(&service, 247),
-            Err(why),
+            Err(reason),
             "{service}"
         );
     }
@@ -204,7 +204,7 @@ fn targets_match_sdk_selection() {
         protect_threshold: 0.9,
         ..ServiceMetadata::default()
     };
-    registry.set_service(0, &orders, Some(protected));
+    registry.set_service_settings(0, &orders, Some(protected));
     let addresses = service(&mut registry, "orders").targets().v4.to_vec();
     let addresses: BTreeSet<String> = addresses.iter().map(ToString::to_string).collect();
     assert_eq!(addresses, ["10.0.0.1", "10.0.0.3"].map(str::to_owned).into());
@@ -213,10 +213,10 @@ fn targets_match_sdk_selection() {
 #[test]
 fn change_adds_at_most_one_instance_to_client_subset() {
     let (mut registry, wide) = (registry_with_services(&[]), key("", DEFAULT_GROUP_NAME, "wide"));
-    let part = |registry: &mut Registry, asker: u8| -> BTreeSet<u16> {
+    let part = |registry: &mut Registry, requester: u8| -> BTreeSet<u16> {
         let found = service(registry, "wide");
         let ports = &found.targets().ports;
-        let places = ring_indexes_for_client(IpAddr::from([10, 1, 1, asker]), ports).take(20);
+        let places = ring_indexes_for_client(IpAddr::from([10, 1, 1, requester]), ports).take(20);
         places.map(|place| ports[place].port).collect()
     };
     let mut before = BTreeSet::new();
@@ -232,7 +232,9 @@ fn change_adds_at_most_one_instance_to_client_subset() {
         assert!(now.difference(&before).all(|new| *new == port));
         before = now;
     }
-    let reached: BTreeSet<u16> = (0..=255).flat_map(|asker| part(&mut registry, asker)).collect();
+    let reached: BTreeSet<u16> = (0..=255)
+        .flat_map(|requester| part(&mut registry, requester))
+        .collect();
     assert_eq!(reached.len(), 300, "different askers get different parts");
 }
 
@@ -299,8 +301,8 @@ fn assert_matches_model(registry: &mut Registry, model: &Model, names: &BTreeSet
     }
 }
 
-/// Uses few names, so that they collide in every way. The index is enabled at a random step and must be empty at the
-/// end.
+/// Uses few service names, to cover every kind of DNS name collision. The DNS index is enabled at a random
+/// step and must be empty at the end.
 #[test]
 fn names_match_model_in_random_histories() {
     for seed in 0..60 {
@@ -335,8 +337,14 @@ fn names_match_model_in_random_histories() {
             let (port, now_ms) = (random.random_range(1..=2), step * 1_000_000);
             let place = Endpoint::new("10.0.0.1", port, "");
             if random.random_bool(0.6) {
-                let done =
-                    registry.register(now_ms, &Owner::Beats, &service, &place, Instance::default(), true);
+                let done = registry.register(
+                    now_ms,
+                    &Owner::Heartbeats,
+                    &service,
+                    &place,
+                    Instance::default(),
+                    true,
+                );
                 assert_eq!(done, Ok(()));
                 model.entry(service).or_default().insert(port);
             } else if model.get_mut(&service).is_some_and(|ports| ports.remove(&port)) {
@@ -358,7 +366,7 @@ fn names_match_model_in_random_histories() {
         }
         registry.sweep_empty_services(60_000_000);
         assert_eq!(
-            registry.listed.dns.as_ref().map(|index| index.len()),
+            registry.index.dns.as_ref().map(|index| index.len()),
             Some(0),
             "seed {seed}"
         );
@@ -391,7 +399,7 @@ fn default_group_alias_does_not_shadow_existing_name() {
         "orders.default-group.b"
     );
 
-    registry.set_service(0, &real, Some(ServiceMetadata::default()));
+    registry.set_service_settings(0, &real, Some(ServiceMetadata::default()));
     assert_eq!(
         resolve_name(&mut registry, "orders.default-group.b"),
         real.to_string()

@@ -4,10 +4,10 @@ use std::ops::Bound;
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::overlay::OperatorSettings;
+use super::super::operator_settings::OperatorSettings;
 use super::super::record::Origin;
 use super::super::service::{Entry, InstanceView};
-use super::super::stamp::{LogicalTimes, Stamp};
+use super::super::timestamp::{LogicalTimes, Timestamp};
 use super::super::view::{Filter, ServiceCounts, ServiceSnapshot, View};
 use super::{Kind, Registry};
 
@@ -22,11 +22,12 @@ impl Registry {
         Some(self.services.get(service)?.snapshot())
     }
 
-    /// Returns the stamp of the last visible change of a service, and its current stamp; `None` if the service is
-    /// unknown. The view is unchanged as long as the first is unchanged. The second may advance without a change.
-    pub fn service_stamps(&self, service: &ServiceKey) -> Option<(Stamp, Stamp)> {
+    /// Returns the timestamp of the last visible change of a service, and its current timestamp; `None` if
+    /// the service is unknown. The instance list changes only together with the former. The current timestamp
+    /// may advance without a change.
+    pub fn service_timestamps(&self, service: &ServiceKey) -> Option<(Timestamp, Timestamp)> {
         let service = self.services.get(service)?;
-        Some((service.content, service.stamp))
+        Some((service.content_timestamp, service.stamp))
     }
 
     /// Number of known services.
@@ -34,15 +35,15 @@ impl Registry {
         self.services.len()
     }
 
-    /// The highest stamp of all records of an instance; the lowest possible stamp if there are none.
-    pub fn highest_stamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Stamp {
-        let entry = self.entry(service, endpoint);
-        entry.map(Entry::highest_stamp).unwrap_or_default()
+    /// The highest timestamp of all records of an instance; the lowest possible timestamp if there are none.
+    pub fn highest_timestamp(&self, service: &ServiceKey, endpoint: &Endpoint) -> Timestamp {
+        let entry = self.instance_entry(service, endpoint);
+        entry.map(Entry::highest_timestamp).unwrap_or_default()
     }
 
     /// Returns the origin of the winning record of an instance.
-    pub fn winning_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
-        Some(self.entry(service, endpoint)?.winning_record()?.origin)
+    pub fn newest_record_origin(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<Origin> {
+        Some(self.instance_entry(service, endpoint)?.winning_record()?.origin)
     }
 
     /// Returns the current logical time, to be sent to peers.
@@ -50,25 +51,26 @@ impl Registry {
         self.clocks.now(now_ms)
     }
 
-    /// Advances the clocks to a peer's logical time, so that no lower stamp is allocated afterwards.
-    pub fn observe_times(&mut self, now_ms: u64, times: LogicalTimes) {
+    /// Advances the clocks to a peer's logical time, so that no lower timestamp is allocated afterwards.
+    pub fn advance_clocks(&mut self, now_ms: u64, times: LogicalTimes) {
         self.clocks.observe(now_ms, times);
     }
 
-    /// Advances the operation clock to the time at which another node received a client operation, so that no later
-    /// operation gets a lower stamp.
-    pub fn observe_operation_stamp(&mut self, now_ms: u64, asked: Stamp) {
+    /// Advances the logical clock for client operations to the time at which another node received a client
+    /// operation, so that no later operation gets a lower timestamp.
+    pub fn observe_operation_timestamp(&mut self, now_ms: u64, asked: Timestamp) {
         self.clocks.records.observe(now_ms, asked);
     }
 
-    /// Raises the stamp of a service for a new subscriber, which may have received a higher one from another node.
-    pub fn raise_stamp(&mut self, now_ms: u64, service: &ServiceKey) -> Stamp {
+    /// Raises the timestamp of a service for a new subscriber, which may have received a higher one from
+    /// another node.
+    pub fn raise_timestamp(&mut self, now_ms: u64, service: &ServiceKey) -> Timestamp {
         match self.services.get_mut(service) {
             Some(service) => {
-                service.stamp = self.clocks.lists.next_stamp(now_ms, service.stamp);
+                service.stamp = self.clocks.lists.next_timestamp(now_ms, service.stamp);
                 service.stamp
             }
-            None => self.clocks.lists.next_stamp(now_ms, Stamp::default()),
+            None => self.clocks.lists.next_timestamp(now_ms, Timestamp::default()),
         }
     }
 
@@ -90,7 +92,7 @@ impl Registry {
 
     /// Scans the next `count` services after `after` in its namespace. Returns those that have instances, and the last
     /// scanned key as a cursor, which is `None` at the end.
-    pub fn scan_populated_services(
+    pub fn scan_non_empty_services(
         &self,
         after: &ServiceKey,
         count: usize,
@@ -127,7 +129,7 @@ impl Registry {
     /// log takes precedence on every node, and the service is persistent. Its ephemeral instances stay visible as long
     /// as their clients keep them alive, but no new ones are accepted.
     ///
-    /// [`Registry::listed_kind`] also covers a service that has just lost its last instance.
+    /// [`Registry::listed_service_kind`] also covers a service that has just lost its last instance.
     pub fn service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         let service = self.services.get(service)?;
         let ephemeral = match service.is_ephemeral() {
@@ -140,9 +142,10 @@ impl Registry {
         })
     }
 
-    /// The kind of a listed service, or that of its last instance if it has none left. `None` for any other service.
-    pub fn listed_kind(&self, service: &ServiceKey) -> Option<Kind> {
+    /// Returns whether a listed service is ephemeral or persistent; an empty service has the kind of its last
+    /// instance. `None` for any other service.
+    pub fn listed_service_kind(&self, service: &ServiceKey) -> Option<Kind> {
         self.service_kind(service)
-            .or_else(|| self.services.get(service).and_then(|service| service.was))
+            .or_else(|| self.services.get(service).and_then(|service| service.last_kind))
     }
 }

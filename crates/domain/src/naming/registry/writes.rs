@@ -1,27 +1,27 @@
-//! Changes of records, and the events and stamps that result from them.
+//! Changes of instance records, and the events and timestamps that result from them.
 
 use crate::model::{Endpoint, ServiceKey};
 
-use super::super::bugs::{Bug, is_bug_enabled};
-use super::super::overlay::OperatorSettings;
-use super::super::record::{Body, Owner, Record};
+use super::super::injected_bugs::{Bug, is_bug_enabled};
+use super::super::operator_settings::OperatorSettings;
+use super::super::record::{Owner, Record, RecordBody};
 use super::super::service::{Entry, Service};
-use super::super::stamp::{Stamp, StampClock};
-use super::listed::ServiceIndex;
+use super::super::timestamp::{Timestamp, TimestampClock};
+use super::service_index::ServiceIndex;
 use super::{InstanceKindMismatch, Kind, Registry, RegistryEvent};
 
 impl Registry {
-    pub(crate) fn entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
+    pub(crate) fn instance_entry(&self, service: &ServiceKey, endpoint: &Endpoint) -> Option<&Entry> {
         self.services.get(service)?.entries.get(endpoint)
     }
 
-    pub(in crate::naming) fn own_record(
+    pub(in crate::naming) fn local_record(
         &self,
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
     ) -> Option<&Record> {
-        self.entry(service, endpoint)?.record(self.me, owner)
+        self.instance_entry(service, endpoint)?.record(self.local_origin, owner)
     }
 
     /// Checks that a service accepts ephemeral instances. A persistent service accepts only updates to its existing
@@ -53,61 +53,61 @@ impl Registry {
         endpoint: &Endpoint,
         owner: &Owner,
     ) {
-        let me = self.me;
+        let me = self.local_origin;
         let entry = self
             .services
             .get_mut(service)
             .and_then(|service| service.entries.get_mut(endpoint));
         if let Some(record) = entry.and_then(|entry| entry.record_mut(me, owner)) {
-            record.heard_ms = now_ms;
+            record.last_activity_ms = now_ms;
         }
     }
 
-    /// Writes a record of this node with a stamp above those of all known records of the instance.
-    pub(in crate::naming) fn write_winning_record(
+    /// Writes a record of this node with a timestamp above those of all known records of the instance.
+    pub(in crate::naming) fn write_superseding_record(
         &mut self,
         now_ms: u64,
         service: &ServiceKey,
         endpoint: &Endpoint,
         owner: &Owner,
-        body: Body,
+        body: RecordBody,
     ) {
         let highest = self
-            .entry(service, endpoint)
-            .map(Entry::highest_stamp)
+            .instance_entry(service, endpoint)
+            .map(Entry::highest_timestamp)
             .unwrap_or_default();
-        let stamp = self.clocks.records.next_stamp(now_ms, highest);
-        self.write_own_record(now_ms, service, endpoint, owner, stamp, body);
+        let stamp = self.clocks.records.next_timestamp(now_ms, highest);
+        self.write_local_record(now_ms, service, endpoint, owner, stamp, body);
     }
 
-    /// Changes the entry of an instance and emits events if readers see a difference. The new stamp of the service is
-    /// then at least `stamp`.
+    /// Changes the entry of an instance and emits events if readers see a difference. The new timestamp of
+    /// the service is then at least `stamp`.
     pub(in crate::naming) fn edit_entry(
         &mut self,
         now_ms: u64,
         key: &ServiceKey,
         endpoint: &Endpoint,
-        stamp: Stamp,
+        stamp: Timestamp,
         edit: impl FnOnce(&mut Entry),
     ) {
         let started = self.clocks.lists.now(now_ms);
         let new = || Service::new(key.clone(), now_ms, started);
         let service = self.services.get_or_insert(key, new);
         let mut shown = ViewUpdater {
-            listed: &mut self.listed,
+            index: &mut self.index,
             events: &mut self.events,
             clock: &mut self.clocks.lists,
-            restamped: (!self.is_alone).then_some(&mut self.restamped),
+            restamped: (!self.is_single_node).then_some(&mut self.restamped),
         };
         shown.edit_entry(now_ms, service, endpoint, stamp, edit);
     }
 
-    /// Raises the stamp of a service after a visible change and emits the event.
-    pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Stamp) {
+    /// Raises the timestamp of a service after a visible change and emits the event.
+    pub(in crate::naming) fn notify_changed(&mut self, now_ms: u64, key: &ServiceKey, at_least: Timestamp) {
         if let Some(service) = self.services.get_mut(key) {
-            self.listed.on_service_changed(key);
-            let restamped = (!self.is_alone).then_some(&mut self.restamped);
-            self.events.push(bump_stamp(
+            self.index.on_service_changed(key);
+            let restamped = (!self.is_single_node).then_some(&mut self.restamped);
+            self.events.push(bump_timestamp(
                 &mut self.clocks.lists,
                 now_ms,
                 service,
@@ -125,10 +125,10 @@ impl Registry {
 
     /// Removes the services of a bucket that have been empty since `before_ms` or longer and have no settings.
     pub(in crate::naming) fn remove_empty_services(&mut self, bucket: usize, before_ms: u64) {
-        let listed = &mut self.listed;
+        let listed = &mut self.index;
         self.services.retain_in_bucket(bucket, |service| {
             let idle = service.empty_since.is_some_and(|since| since <= before_ms);
-            if idle && service.was.take().is_some() {
+            if idle && service.last_kind.take().is_some() {
                 listed.set_listed(&service.key, service.is_listed());
             }
             !idle || !service.entries.is_empty() || service.overlay != OperatorSettings::default()
@@ -139,10 +139,10 @@ impl Registry {
 /// The parts of the registry that are updated on a visible change. They are borrowed separately from the services, so
 /// that a service is looked up only once.
 pub(in crate::naming) struct ViewUpdater<'a> {
-    pub(in crate::naming) listed: &'a mut ServiceIndex,
+    pub(in crate::naming) index: &'a mut ServiceIndex,
     pub(in crate::naming) events: &'a mut Vec<RegistryEvent>,
-    pub(in crate::naming) clock: &'a mut StampClock,
-    /// `None` if there are no peers to notify.
+    pub(in crate::naming) clock: &'a mut TimestampClock,
+    /// Services whose new timestamps must be sent to peers; `None` if there are no peers.
     pub(in crate::naming) restamped: Option<&'a mut Vec<ServiceKey>>,
 }
 
@@ -153,17 +153,17 @@ impl ViewUpdater<'_> {
         now_ms: u64,
         service: &mut Service,
         endpoint: &Endpoint,
-        stamp: Stamp,
+        stamp: Timestamp,
         edit: impl FnOnce(&mut Entry),
     ) {
         let (was_empty, instances) = (service.empty_since.is_some(), service.live);
-        let all_bytes = &mut self.listed.entry_bytes;
+        let all_bytes = &mut self.index.entry_bytes;
         let edited = service.edit_entry(endpoint, now_ms, |entry| {
-            *all_bytes -= entry.bytes();
+            *all_bytes -= entry.memory_bytes();
             edit(entry);
-            *all_bytes += entry.bytes();
+            *all_bytes += entry.memory_bytes();
         });
-        self.listed.instances = self.listed.instances + service.live - instances;
+        self.index.instances = self.index.instances + service.live - instances;
         let is_empty = service.empty_since.is_some();
         match (was_empty, is_empty) {
             (true, false) => self.events.push(RegistryEvent::Appeared(service.key.clone())),
@@ -175,35 +175,36 @@ impl ViewUpdater<'_> {
             _ => {}
         }
         if was_empty != is_empty {
-            self.listed.set_listed(&service.key, service.is_listed());
+            self.index.set_listed(&service.key, service.is_listed());
         }
-        if edited.differs {
-            self.listed.on_service_changed(&service.key);
+        if edited.is_changed {
+            self.index.on_service_changed(&service.key);
             let restamped = self.restamped.as_deref_mut();
             self.events
-                .push(bump_stamp(self.clock, now_ms, service, stamp, restamped));
+                .push(bump_timestamp(self.clock, now_ms, service, stamp, restamped));
         } else if edited.is_replaced {
             self.events.push(RegistryEvent::Replaced(service.key.clone()));
         }
     }
 }
 
-/// Gives a service a new stamp after a visible change, and returns the event.
-fn bump_stamp(
-    clock: &mut StampClock,
+/// Gives a service a new timestamp after a visible change, and returns the event.
+fn bump_timestamp(
+    clock: &mut TimestampClock,
     now_ms: u64,
     service: &mut Service,
-    at_least: Stamp,
+    at_least: Timestamp,
     restamped: Option<&mut Vec<ServiceKey>>,
 ) -> RegistryEvent {
     clock.observe(now_ms, at_least);
     service.stamp = if is_bug_enabled(Bug::StampsDoNotRise) {
         clock.now(now_ms)
     } else {
-        // The stamp must also exceed `at_least`, because another node may serve different content under that stamp.
-        clock.next_stamp(now_ms, service.stamp.max(at_least))
+        // The timestamp must also exceed `at_least`, because another node may serve different content under
+        // that timestamp.
+        clock.next_timestamp(now_ms, service.stamp.max(at_least))
     };
-    service.content = service.stamp;
+    service.content_timestamp = service.stamp;
     if let Some(restamped) = restamped
         && !std::mem::replace(&mut service.is_restamped, true)
     {

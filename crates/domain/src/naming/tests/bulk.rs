@@ -10,36 +10,36 @@ fn register_instances(registry: &mut Registry, owner: &Owner, count: usize) {
 }
 
 #[test]
-fn large_origin_is_dropped_incrementally_and_not_advertised() {
+fn many_peer_records_are_dropped_incrementally_and_not_advertised() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 5_000);
     replicate_changes(1, &a, &mut b);
     let mut steps = 0;
-    while b.drop_origin(2, LOCAL_ORIGIN) == DropProgress::More {
+    while b.drop_records_of_origin(2, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {
         steps += 1;
         assert_eq!(
-            b.complete_revision(LOCAL_ORIGIN),
+            b.contiguous_revision(LOCAL_ORIGIN),
             Revision::default(),
             "nobody takes what is left for all there is"
         );
         assert_eq!(b.bucket_page(LOCAL_ORIGIN, 0, None).through, Revision::default());
     }
     assert!((3..=5).contains(&steps), "{steps} steps");
-    assert_eq!(b.origins().count(), 0);
+    assert_eq!(b.replicated_origins().count(), 0);
     assert_eq!(b.instance_count(), 0);
-    assert!(!b.take_changed_stamps().is_empty());
+    assert!(!b.take_changed_timestamps().is_empty());
 }
 
 #[test]
-fn origin_recovering_during_drop_is_fully_resynced() {
+fn peer_recovering_while_its_records_are_dropped_is_resynced() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 3_000);
     replicate_changes(1, &a, &mut b);
-    assert_eq!(b.drop_origin(2, LOCAL_ORIGIN), DropProgress::More);
-    // The changes are sent as to a peer that has no records yet.
+    assert_eq!(b.drop_records_of_origin(2, LOCAL_ORIGIN), ReplicaRemovalProgress::More);
+    // The changes are sent as to a peer that has no instance records yet.
     assert!(replicate_changes(3, &a, &mut b));
     assert_eq!(b.instance_count(), 3_000);
-    while b.drop_origin(4, LOCAL_ORIGIN) == DropProgress::More {}
+    while b.drop_records_of_origin(4, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}
     assert_eq!(
         b.instance_count(),
         0,
@@ -55,20 +55,20 @@ fn tombstone_hiding_record_survives_bulk_drop() {
     replicate_changes(1, &b, &mut a);
     a.deregister(2, &service("covered"), &endpoint_with_port(1));
     replicate_changes(3, &a, &mut b);
-    let known = b.complete_revision(LOCAL_ORIGIN);
-    let mut dropped = b.drop_origin(4, LOCAL_ORIGIN);
-    while dropped == DropProgress::More {
-        dropped = b.drop_origin(4, LOCAL_ORIGIN);
+    let known = b.contiguous_revision(LOCAL_ORIGIN);
+    let mut dropped = b.drop_records_of_origin(4, LOCAL_ORIGIN);
+    while dropped == ReplicaRemovalProgress::More {
+        dropped = b.drop_records_of_origin(4, LOCAL_ORIGIN);
     }
-    assert_eq!(dropped, DropProgress::Covering);
-    assert_eq!(b.origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
+    assert_eq!(dropped, ReplicaRemovalProgress::TombstonesRemain);
+    assert_eq!(b.replicated_origins().collect::<Vec<_>>(), [(LOCAL_ORIGIN, known, 1)]);
     assert_eq!(visible_instances(&b, "covered"), []);
 }
 
 #[test]
 fn many_deadlines_are_processed_incrementally() {
     let mut registry = registry(LOCAL_ORIGIN);
-    register_instances(&mut registry, &Owner::Beats, 2_500);
+    register_instances(&mut registry, &Owner::Heartbeats, 2_500);
     let mut steps = 1;
     while registry.tick(15_000) {
         steps += 1;
@@ -81,13 +81,13 @@ fn many_deadlines_are_processed_incrementally() {
 #[test]
 fn deadline_renewal_applies_only_to_existing_visible_instances() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
-    register(&mut a, 0, &Owner::Beats, "s", 1);
-    register(&mut a, 0, &Owner::Beats, "s", 2);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
+    register(&mut a, 0, &Owner::Heartbeats, "s", 2);
     replicate_changes(1, &a, &mut b);
     b.deregister(2, &service("s"), &endpoint_with_port(2));
     replicate_changes(3, &b, &mut a);
-    a.renew_deadlines(10_000);
-    register(&mut a, 12_000, &Owner::Beats, "s", 3);
+    a.renew_heartbeat_deadlines(10_000);
+    register(&mut a, 12_000, &Owner::Heartbeats, "s", 3);
     let tick_until = |a: &mut Registry, to_ms: u64| {
         (0..=to_ms).step_by(100).for_each(|now| {
             a.tick(now);
@@ -97,15 +97,15 @@ fn deadline_renewal_applies_only_to_existing_visible_instances() {
     assert_eq!(visible_instances(&a, "s"), [(1, true), (3, true)]);
     tick_until(&mut a, 25_100);
     assert_eq!(visible_instances(&a, "s"), [(1, false), (3, true)]);
-    assert_eq!(a.own_record_count(), 3);
+    assert_eq!(a.local_record_count(), 3);
     tick_until(&mut a, 30_100);
-    assert_eq!(a.own_record_count(), 2, "what is covered has no client");
+    assert_eq!(a.local_record_count(), 2, "what is covered has no client");
     tick_until(&mut a, 40_100);
     assert_eq!(visible_instances(&a, "s"), [(3, false)]);
 }
 
 #[test]
-fn large_connection_is_removed_incrementally() {
+fn connection_with_many_instances_is_removed_incrementally() {
     let mut registry = registry(LOCAL_ORIGIN);
     register_instances(&mut registry, &connection("c"), 25);
     let id = Arc::from("c");
@@ -140,7 +140,7 @@ fn memory_is_released_after_burst() {
     for number in 0..20_000u16 {
         registry.disconnect(1, &Arc::from(format!("c{number}").as_str()));
     }
-    registry.shrink();
+    registry.shrink_to_fit();
     let room = registry.own.capacity();
     assert!(
         room <= 2 * 4_096,
@@ -152,7 +152,7 @@ fn memory_is_released_after_burst() {
     register_instances(&mut registry, &connection("again"), 100);
     assert_eq!(
         (
-            registry.own_record_count(),
+            registry.local_record_count(),
             registry.instance_count_of_connection("stays"),
             registry.instance_count_of_connection("again")
         ),
@@ -169,7 +169,7 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     }
     register(&mut a, 0, &connection("d"), "s", 10);
     copy_bucket(1, &a, &mut b, bucket);
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.local_records_digest()));
     // Instances are removed before the first page and after the last one, and added anywhere.
     for port in [2, 20, 38] {
         a.deregister_grpc(2, &"c".into(), &service("s"), &endpoint_with_port(port));
@@ -192,22 +192,22 @@ fn paged_bucket_sync_tolerates_concurrent_changes() {
     }
     assert_ne!(
         b.origin_digest(LOCAL_ORIGIN),
-        Some(a.own_digest()),
+        Some(a.local_records_digest()),
         "the first page is older"
     );
     copy_bucket(6, &a, &mut b, bucket);
     b.finish_full_sync(LOCAL_ORIGIN, through);
-    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.own_digest()));
+    assert_eq!(b.origin_digest(LOCAL_ORIGIN), Some(a.local_records_digest()));
 }
 
 #[test]
 fn replicated_records_use_capacity_and_are_never_rejected() {
     let (mut a, mut b) = (registry(LOCAL_ORIGIN), registry(PEER_ORIGIN));
     register_instances(&mut a, &connection("c"), 100);
-    b.set_bytes_max(a.bytes() / 2);
+    b.set_memory_limit(a.memory_bytes() / 2);
     assert!(b.remaining_capacity(0) >= 50);
     replicate_changes(1, &a, &mut b);
-    assert_eq!((b.instance_count(), b.bytes()), (100, a.bytes()));
+    assert_eq!((b.instance_count(), b.memory_bytes()), (100, a.memory_bytes()));
     assert_eq!((b.remaining_capacity(0), b.remaining_capacity(3)), (0, 3));
     register(&mut b, 2, &connection("d"), "s0", 99);
     assert_eq!(
@@ -215,15 +215,15 @@ fn replicated_records_use_capacity_and_are_never_rejected() {
         2,
         "only own records count for the minimum"
     );
-    while b.drop_origin(3, LOCAL_ORIGIN) == DropProgress::More {}
+    while b.drop_records_of_origin(3, LOCAL_ORIGIN) == ReplicaRemovalProgress::More {}
     assert!(b.remaining_capacity(0) > 20);
 }
 
 #[test]
 fn metadata_counts_towards_memory_while_instance_exists() {
     let mut a = registry(LOCAL_ORIGIN);
-    register(&mut a, 0, &Owner::Beats, "s", 1);
-    let before = a.bytes();
+    register(&mut a, 0, &Owner::Heartbeats, "s", 1);
+    let before = a.memory_bytes();
     let described = Instance {
         metadata: [("methods", "m".repeat(1_000).as_str())].into_iter().collect(),
         ..Instance::default()
@@ -237,7 +237,7 @@ fn metadata_counts_towards_memory_while_instance_exists() {
         true,
     );
     assert_eq!(registered, Ok(()));
-    assert!(a.bytes() > before + 1_400);
+    assert!(a.memory_bytes() > before + 1_400);
     a.disconnect(1, &"c".into());
-    assert_eq!(a.bytes(), before);
+    assert_eq!(a.memory_bytes(), before);
 }

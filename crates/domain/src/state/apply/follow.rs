@@ -1,4 +1,4 @@
-//! Applies the commands of the sync task.
+//! Applies the commands of the registry sync task.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use crate::naming::ReplicatedNamingValue;
 use crate::state::Feature;
 use crate::state::State;
 use crate::state::outcome::Outcome;
-use crate::state::rows::{follow as rows, naming};
+use crate::state::row_codec::{follow as rows, naming};
 
 impl State {
     pub(super) fn apply_sync_edit(
@@ -20,80 +20,81 @@ impl State {
         edit: SyncEdit,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let before = pending.read(rows::SYNC_TASK, rows::task_key())?;
-        let before = before.map(rows::read_task).transpose()?;
+        let before = pending.read(rows::SYNC_TASK, rows::sync_task_key())?;
+        let before = before.map(rows::read_sync_task).transpose()?;
         if let SyncEdit::Begin(mut task) = edit {
             if let Some((before, _)) = &before {
-                if let Err(refusal) =
+                if let Err(rejection) =
                     before.check_replacement(&task, Feature::SyncOptions.is_enabled_at_level(self.level))
                 {
-                    return Ok(Outcome::FollowRefused(refusal));
+                    return Ok(Outcome::FollowRefused(rejection));
                 }
                 task.confirmed = before.confirmed;
             }
             let report = before.map(|(_, report)| report).unwrap_or_default();
-            return put_task(pending, &task, &report);
+            return put_sync_task(pending, &task, &report);
         }
         let Some((mut task, report)) = before else {
             let is_base = |(_, note): &(SyncKey, Option<SyncRecord>)| {
                 note.is_none_or(|note| note.registry() != RegistryId::CURRENT_SYNC_TASK)
             };
             return match edit {
-                SyncEdit::Note(notes)
+                SyncEdit::PutRecords(notes)
                     if Feature::SyncBase.is_enabled_at_level(self.level) && notes.iter().all(is_base) =>
                 {
                     put_sync_records(pending, notes)
                 }
-                _ => Ok(Outcome::FollowRefused(SyncEditRejection::Nothing)),
+                _ => Ok(Outcome::FollowRefused(SyncEditRejection::NoTask)),
             };
         };
         match edit {
             SyncEdit::Begin(_) => {}
-            SyncEdit::Turn(phase) => {
+            SyncEdit::SetPhase(phase) => {
                 task.phase = phase;
-                return put_task(pending, &task, &report);
+                return put_sync_task(pending, &task, &report);
             }
             SyncEdit::Confirm => {
                 task.confirmed += 1;
-                return put_task(pending, &task, &report);
+                return put_sync_task(pending, &task, &report);
             }
-            SyncEdit::Report(report) => return put_task(pending, &task, &report),
-            SyncEdit::Note(notes) => return put_sync_records(pending, notes),
-            SyncEdit::Copy(copies) => put_synced_instances(pending, copies, index)?,
+            SyncEdit::Report(report) => return put_sync_task(pending, &task, &report),
+            SyncEdit::PutRecords(notes) => return put_sync_records(pending, notes),
+            SyncEdit::Copy(copies) => put_mirrored_instances(pending, copies, index)?,
             SyncEdit::End => {
-                // Since level 5, the sync records outlive the task and serve as the sync base.
+                // Since feature level 5, the last-synced state is kept after the sync ends, for later imports
+                // and exports.
                 let notes =
                     (!Feature::SyncBase.is_enabled_at_level(self.level)).then_some(rows::SYNC_RECORDS);
-                for table in notes.into_iter().chain([rows::SYNCED_INSTANCES]) {
+                for table in notes.into_iter().chain([rows::MIRRORED_INSTANCES]) {
                     if pending.naming.has_key_with_prefix(&self.tables, table, &[])? {
                         return Ok(Outcome::FollowRefused(SyncEditRejection::NotEmpty));
                     }
                 }
-                pending.write(rows::SYNC_TASK, rows::task_key(), None)?;
-                pending.followed = Some(None);
+                pending.write(rows::SYNC_TASK, rows::sync_task_key(), None)?;
+                pending.sync_task = Some(None);
             }
         }
         Ok(Outcome::FollowDone)
     }
 }
 
-/// Stores or removes synced instances, and emits a naming event for each.
-fn put_synced_instances(
+/// Stores or removes mirrored instances, and emits a naming event for each.
+fn put_mirrored_instances(
     pending: &mut PendingChanges,
     copies: Vec<(ServiceKey, Endpoint, Option<Registered>)>,
     index: Index,
 ) -> Result<(), ApplyError> {
-    for (service, endpoint, set) in copies {
+    for (service, endpoint, value) in copies {
         let key = naming::endpoint_key(&service, &endpoint);
         pending.write(
-            rows::SYNCED_INSTANCES,
+            rows::MIRRORED_INSTANCES,
             key,
-            set.as_ref().map(naming::encode_instance),
+            value.as_ref().map(naming::encode_instance),
         )?;
         let copy = ReplicatedNamingValue::Copy {
             service,
             endpoint,
-            set,
+            value,
         };
         pending.emit_naming_event(copy, index);
     }
@@ -114,12 +115,12 @@ fn put_sync_records(
     Ok(Outcome::FollowDone)
 }
 
-fn put_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
+fn put_sync_task(pending: &mut PendingChanges, task: &SyncTask, report: &str) -> Result<Outcome, ApplyError> {
     pending.write(
         rows::SYNC_TASK,
-        rows::task_key(),
-        Some(rows::encode_task(task, report)),
+        rows::sync_task_key(),
+        Some(rows::encode_sync_task(task, report)),
     )?;
-    pending.followed = Some(Some(Arc::new(task.clone())));
+    pending.sync_task = Some(Some(Arc::new(task.clone())));
     Ok(Outcome::FollowDone)
 }

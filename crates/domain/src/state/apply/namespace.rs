@@ -8,7 +8,7 @@ use crate::namespace::{NamespaceError, Namespaces};
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::{State, rows};
+use crate::state::{State, row_codec};
 
 impl State {
     /// Creates, renames or deletes a namespace and writes the result.
@@ -24,17 +24,17 @@ impl State {
             .get_or_insert_with(|| self.reader.current_namespaces().as_ref().clone());
         let digest = |all: &Namespaces| all.get(id).map(|row| Digest::of_namespace(id, row));
         let before = digest(namespaces);
-        if let Err(refusal) = change(namespaces) {
-            return Outcome::NamespaceRefused(refusal);
+        if let Err(rejection) = change(namespaces) {
+            return Outcome::NamespaceRefused(rejection);
         }
         pending.digest -= before.unwrap_or_default();
         pending.digest += digest(namespaces).unwrap_or_default();
         match namespaces.get(id) {
             Some(row) => {
-                let row = rows::encode_namespace(row);
-                pending.batch.put(rows::NAMESPACES, id.as_str().as_bytes(), row);
+                let row = row_codec::encode_namespace(row);
+                pending.batch.put(row_codec::NAMESPACES, id.as_str().as_bytes(), row);
             }
-            None => pending.batch.delete(rows::NAMESPACES, id.as_str().as_bytes()),
+            None => pending.batch.delete(row_codec::NAMESPACES, id.as_str().as_bytes()),
         }
         let id = id.clone();
         pending.done.events.push(Event::NamespaceChanged { id, index });

@@ -20,7 +20,7 @@ use crate::state::command::NamingCommand;
 use crate::state::digest::Digest;
 use crate::state::event::Event;
 use crate::state::outcome::Outcome;
-use crate::state::rows::naming as rows;
+use crate::state::row_codec::naming as rows;
 use crate::state::{Feature, OVERRIDE_METADATA_BYTES_MAX, State};
 
 /// Naming rows that the current range of log entries has written but not yet committed, or has read, so that each row
@@ -65,8 +65,8 @@ impl RowCache {
         }
         for row in tables.scan(table, prefix) {
             let place = (table, row?.0.to_vec());
-            // A key that is in the tables and in `self` was removed by the log entries being applied: existing keys
-            // were found above.
+            // A cached key at this point is a pending deletion, because cached keys that still exist were
+            // handled above.
             if !self.0.contains_key(&place) {
                 return Ok(true);
             }
@@ -120,7 +120,7 @@ impl PendingChanges {
 }
 
 impl State {
-    pub(super) fn execute_naming(
+    pub(super) fn execute_naming_command(
         &self,
         pending: &mut PendingChanges,
         command: NamingCommand,
@@ -141,19 +141,21 @@ impl State {
                 value,
                 expected,
             } => self.put_switch(pending, name, value, expected, index),
-            NamingCommand::ServiceCreate { service, set } => {
-                if self.has_instances(pending, &service)? || self.service(pending, &service)?.is_some() {
+            NamingCommand::ServiceCreate { service, settings } => {
+                if self.has_instances(pending, &service)? || self.read_service_settings(pending, &service)?.is_some() {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Exists));
                 }
-                write_service(pending, service, set, index)?;
+                write_service(pending, service, settings, index)?;
                 Ok(Outcome::NamingDone)
             }
-            NamingCommand::ServicePut { service, set } => self.put_service(pending, service, set, index),
+            NamingCommand::ServicePut { service, settings } => {
+                self.put_service(pending, service, settings, index)
+            }
             NamingCommand::ServiceRemove(service) => {
                 if self.has_instances(pending, &service)? {
                     return Ok(Outcome::NamingRefused(ServiceRejection::NotEmpty));
                 }
-                if self.service(pending, &service)?.is_none() {
+                if self.read_service_settings(pending, &service)?.is_none() {
                     return Ok(Outcome::NamingRefused(ServiceRejection::Missing));
                 }
                 self.remove_service(pending, &service, index)?;
@@ -162,9 +164,9 @@ impl State {
             NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings,
                 ephemeral,
-            } => self.put_cluster(pending, service, cluster, set, ephemeral, index),
+            } => self.put_cluster(pending, service, cluster, settings, ephemeral, index),
             NamingCommand::OverridePut {
                 service,
                 endpoints,
@@ -217,11 +219,11 @@ impl State {
         persistent: StoredInstance,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let settings = self.service(pending, &service)?;
+        let settings = self.read_service_settings(pending, &service)?;
         if settings.is_some_and(|(set, _)| set.ephemeral) {
             return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
         }
-        let before = self.instance(pending, &service, &endpoint)?;
+        let before = self.read_persistent_instance(pending, &service, &endpoint)?;
         if before.as_ref() != Some(&persistent) {
             write_instance(pending, service, endpoint, Some(persistent), index)?;
         }
@@ -235,7 +237,7 @@ impl State {
         endpoint: Endpoint,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let there = self.instance(pending, &service, &endpoint)?.is_some();
+        let there = self.read_persistent_instance(pending, &service, &endpoint)?.is_some();
         if there {
             write_instance(pending, service, endpoint, None, index)?;
         }
@@ -250,7 +252,7 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, endpoint, healthy) in results {
-            let before = self.instance(pending, &service, &endpoint)?;
+            let before = self.read_persistent_instance(pending, &service, &endpoint)?;
             let Some(before) = before.filter(|before| before.healthy != healthy) else {
                 continue;
             };
@@ -268,7 +270,7 @@ impl State {
         mut set: ServiceMetadata,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        if let Some((before, _)) = self.service(pending, &service)? {
+        if let Some((before, _)) = self.read_service_settings(pending, &service)? {
             set.ephemeral = before.ephemeral;
             set.awaits_instances |= before.awaits_instances;
         } else if set.ephemeral && self.has_instances(pending, &service)? {
@@ -283,11 +285,11 @@ impl State {
         pending: &mut PendingChanges,
         service: ServiceKey,
         cluster: Arc<str>,
-        set: ClusterMetadata,
+        value: ClusterMetadata,
         ephemeral: bool,
         index: Index,
     ) -> Result<Outcome, ApplyError> {
-        let settings = match self.service(pending, &service)? {
+        let settings = match self.read_service_settings(pending, &service)? {
             Some((settings, _)) => settings,
             None if ephemeral && self.has_instances(pending, &service)? => {
                 return Ok(Outcome::NamingRefused(ServiceRejection::WrongKind));
@@ -297,17 +299,17 @@ impl State {
                 ..ServiceMetadata::default()
             },
         };
-        // The service row records the index of the newest change to any part of the service. A sweep compares this
-        // index and skips services that have changed.
+        // The service row records the index of the newest change to any part of the service. The cleanup of
+        // unused settings compares this index and skips services that have changed.
         write_service(pending, service.clone(), settings, index)?;
         let key = rows::cluster_key(&service, &cluster);
-        pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&set)))?;
-        let set = Some(set);
+        pending.write(rows::CLUSTERS, key, Some(rows::encode_cluster(&value)))?;
+        let value = Some(value);
         pending.emit_naming_event(
             ReplicatedNamingValue::Cluster {
                 service,
                 cluster,
-                set,
+                value,
             },
             index,
         );
@@ -328,7 +330,7 @@ impl State {
             let before = self.instance_override(pending, service, &endpoint)?;
             let before = before.map(|(set, _)| set).unwrap_or_default();
             let is_over = |now_ms| before.until_ms.is_some_and(|until_ms| until_ms <= now_ms);
-            if patch.over_ms.is_some_and(|now_ms| !is_over(now_ms)) {
+            if patch.if_expired_by_ms.is_some_and(|now_ms| !is_over(now_ms)) {
                 continue;
             }
             let mut after = before.with_patch(patch);
@@ -337,7 +339,7 @@ impl State {
             let is_put_back = before.enabled == Some(false) && after.enabled == Some(true);
             if Feature::InstanceRelease.is_enabled_at_level(self.level)
                 && is_put_back
-                && !may_be_stored_disabled(pending, service, &endpoint)?
+                && !may_stay_offline_without_override(pending, service, &endpoint)?
             {
                 after.enabled = None;
             }
@@ -362,12 +364,12 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         let mut changed = 0;
         for (service, seen) in services {
-            let settings = self.service(pending, &service)?;
+            let settings = self.read_service_settings(pending, &service)?;
             let Some((mut set, _)) = settings.filter(|(_, changed)| *changed <= seen) else {
                 continue;
             };
             if set.awaits_instances {
-                // The row gets a new index, so a retry of this command does not remove it.
+                // The service row gets a new log index, so a retry of this command does not remove it.
                 set.awaits_instances = false;
                 write_service(pending, service, set, index)?;
             } else if !self.has_instances(pending, &service)? {
@@ -399,20 +401,20 @@ impl State {
         }
         for key in pending.naming.keys(&self.tables, rows::CLUSTERS, &parts)? {
             let (service, cluster) = rows::read_cluster_key(&key)?;
-            let (cluster, set) = (Arc::from(cluster), None);
+            let (cluster, value) = (Arc::from(cluster), None);
             pending.write(rows::CLUSTERS, key, None)?;
             pending.emit_naming_event(
                 ReplicatedNamingValue::Cluster {
                     service,
                     cluster,
-                    set,
+                    value,
                 },
                 index,
             );
         }
         pending.write(rows::SERVICES, service.as_bytes().to_vec(), None)?;
-        let (service, set) = (service.clone(), None);
-        pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
+        let (service, value) = (service.clone(), None);
+        pending.emit_naming_event(ReplicatedNamingValue::Service { service, value }, index);
         Ok(())
     }
 
@@ -423,7 +425,7 @@ impl State {
             .has_key_with_prefix(&self.tables, rows::INSTANCES, &parts)?)
     }
 
-    fn service(
+    fn read_service_settings(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -433,7 +435,7 @@ impl State {
         Ok(row.map(rows::read_service).transpose()?)
     }
 
-    fn instance(
+    fn read_persistent_instance(
         &self,
         pending: &mut PendingChanges,
         service: &ServiceKey,
@@ -459,13 +461,13 @@ impl State {
 fn write_service(
     pending: &mut PendingChanges,
     service: ServiceKey,
-    set: ServiceMetadata,
+    value: ServiceMetadata,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = service.as_bytes().to_vec();
-    pending.write(rows::SERVICES, key, Some(rows::encode_service(&set, index)))?;
-    let set = Some(set);
-    pending.emit_naming_event(ReplicatedNamingValue::Service { service, set }, index);
+    pending.write(rows::SERVICES, key, Some(rows::encode_service(&value, index)))?;
+    let value = Some(value);
+    pending.emit_naming_event(ReplicatedNamingValue::Service { service, value }, index);
     Ok(())
 }
 
@@ -473,16 +475,16 @@ fn write_instance(
     pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<StoredInstance>,
+    value: Option<StoredInstance>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    pending.write(rows::INSTANCES, key, set.as_ref().map(rows::encode_instance))?;
+    pending.write(rows::INSTANCES, key, value.as_ref().map(rows::encode_instance))?;
     pending.emit_naming_event(
         ReplicatedNamingValue::Instance {
             service,
             endpoint,
-            set,
+            value,
         },
         index,
     );
@@ -493,17 +495,19 @@ fn write_override(
     pending: &mut PendingChanges,
     service: ServiceKey,
     endpoint: Endpoint,
-    set: Option<InstanceOverride>,
+    value: Option<InstanceOverride>,
     index: Index,
 ) -> Result<(), StorageError> {
     let key = rows::endpoint_key(&service, &endpoint);
-    let row = set.as_ref().map(|set| rows::encode_instance_override(set, index));
+    let row = value
+        .as_ref()
+        .map(|value| rows::encode_instance_override(value, index));
     pending.write(rows::OVERRIDES, key, row)?;
     pending.emit_naming_event(
         ReplicatedNamingValue::Override {
             service,
             endpoint,
-            set,
+            value,
         },
         index,
     );
@@ -512,14 +516,14 @@ fn write_override(
 
 /// Whether an instance could stay offline without an override. An instance synced from a remote registry inherits
 /// operator changes.
-fn may_be_stored_disabled(
+fn may_stay_offline_without_override(
     pending: &mut PendingChanges,
     service: &ServiceKey,
     endpoint: &Endpoint,
 ) -> Result<bool, ApplyError> {
     let key = rows::endpoint_key(service, endpoint);
     if pending
-        .read(crate::kinds::tables::SYNCED_INSTANCES, key.clone())?
+        .read(crate::kinds::tables::MIRRORED_INSTANCES, key.clone())?
         .is_some()
     {
         return Ok(true);

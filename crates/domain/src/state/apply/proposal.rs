@@ -16,14 +16,14 @@ use crate::proposal::{
 };
 use crate::state::command::{Author, AuthorType, Command, ProposalEdit};
 use crate::state::outcome::Outcome;
-use crate::state::rows::proposal as rows;
+use crate::state::row_codec::proposal as rows;
 use crate::state::{Feature, State, audit};
 
 /// Whether a change is allowed without an approved proposal.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Approval {
     /// No rule requires approval.
-    Needless,
+    NotRequired,
     /// A rule requires approval, but the author declared an emergency.
     Emergency,
     /// A rule requires approval, which is missing.
@@ -31,7 +31,7 @@ pub(super) enum Approval {
 }
 
 impl Rules {
-    /// Whether a command would change an object that a rule protects.
+    /// Whether a command would change an object that an approval rule protects.
     pub fn command_requires_approval(&self, command: &Command) -> bool {
         match command {
             Command::ConfigPut(publish) => self.required_approvals(&publish.key) > 0,
@@ -44,7 +44,7 @@ impl Rules {
             Command::NamespaceDelete(id) => self.namespace_requires_approval(id),
             Command::Proposal(edit) => match &edit.edit {
                 Edit::SetRules(wanted) => {
-                    !self.is_replacement_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
+                    !self.are_new_rules_at_least_as_strict(&NamespaceId::new(&wanted.namespace_id), &wanted.rules)
                 }
                 _ => false,
             },
@@ -63,24 +63,25 @@ impl State {
         author: Option<&Author>,
     ) -> Approval {
         if !self.rules.command_requires_approval(command) {
-            return Approval::Needless;
+            return Approval::NotRequired;
         }
         let Some(author) = author else {
             return Approval::Missing;
         };
-        let is_emergency = match author.standing {
-            // Changes synced from a remote registry bypass the rules, because that registry enforces its own.
-            AuthorType::Follower => return Approval::Needless,
+        let is_emergency = match author.author_type {
+            // Changes synced from a remote registry bypass the approval rules, because that registry enforces
+            // its own.
+            AuthorType::SyncWorker => return Approval::NotRequired,
             AuthorType::Program => false,
             AuthorType::Person => {
                 let has_role = |directory: &Directory| directory.has_role(&author.user, EMERGENCY_ROLE);
-                !author.emergency.is_empty() && self.query_directory(pending, has_role)
+                !author.emergency.is_empty() && self.query_user_directory(pending, has_role)
             }
         };
         if !is_emergency {
             return Approval::Missing;
         }
-        for authorship in authorships(command) {
+        for authorship in change_authors_mut(command) {
             authorship.message = match &*authorship.message {
                 "" => emergency_reason(author),
                 reason => format!("{}; {reason}", emergency_reason(author)),
@@ -90,7 +91,7 @@ impl State {
     }
 
     /// Queries users and permissions, including changes made by the log entries being applied.
-    fn query_directory<Answer>(
+    fn query_user_directory<Answer>(
         &self,
         pending: &PendingChanges,
         question: impl FnOnce(&Directory) -> Answer,
@@ -110,7 +111,7 @@ impl State {
         question: impl FnOnce(ApprovalContext<'_>) -> Answer,
     ) -> Answer {
         let has_ids = Feature::ProposalChecks.is_enabled_at_level(self.level);
-        self.query_directory(pending, |directory| {
+        self.query_user_directory(pending, |directory| {
             question(ApprovalContext {
                 directory,
                 now_ms,
@@ -135,9 +136,9 @@ impl State {
             name: &author.user,
             account,
             address: &author.address,
-            is_person: author.standing == AuthorType::Person && created.is_some(),
+            is_person: author.author_type == AuthorType::Person && created.is_some(),
             since: created
-                .max(login.map(rows::read_credential_index))
+                .max(login.map(rows::read_credential_change_index))
                 .unwrap_or_default(),
             now_ms: author.now_ms,
         };
@@ -162,8 +163,8 @@ impl State {
                 edit => self.change_proposal(pending, edit, (configs, texts), who, index),
             };
         };
-        if let Err(refusal) = self.proposals.check_open_limit(who.name, account) {
-            return Ok(Outcome::ProposalRefused(refusal));
+        if let Err(rejection) = self.proposals.check_open_proposal_limit(who.name, account) {
+            return Ok(Outcome::ProposalRefused(rejection));
         }
         let mut proposal = Proposal::open(index.0, reason, configs, who);
         if let Some(wanted) = &rules {
@@ -212,18 +213,18 @@ impl State {
             proposal.phase == ProposalStatus::Open,
         );
         let has_texts = !configs.is_empty();
-        // Later proposals are based on these configs. Revising the contents requires only read permission, so it must
-        // not affect them.
+        // Save the scheduled changes, on which later proposals are based. Revising a proposal requires only
+        // read permission, so it must not affect those proposals.
         let timed_configs = due_ms.map(|_| proposal.configs.clone()).unwrap_or_default();
         let changed = match edit {
             Edit::Publish { revision, is_due, .. } => {
                 match self.publish_proposal(pending, &mut proposal, revision, is_due, who, index)? {
-                    Some(refused) => return Ok(refused),
+                    Some(rejected) => return Ok(rejected),
                     None => Ok(()),
                 }
             }
             Edit::DropTexts { .. } if !was_open => {
-                self.drop_contents(pending, id)?;
+                self.drop_proposal_contents(pending, id)?;
                 return Ok(Outcome::ProposalDone(id));
             }
             Edit::Revise { .. } if !has_texts || proposal.rules.is_some() => Err(ProposalError::Superseded),
@@ -232,7 +233,7 @@ impl State {
                 reason,
                 time,
                 ..
-            } => proposal.check_open_revision(Some(revision)).map(|()| {
+            } => proposal.ensure_open_at_revision(Some(revision)).map(|()| {
                 proposal.reason = reason;
                 proposal.configs = configs;
                 proposal.add_editor(who);
@@ -243,13 +244,13 @@ impl State {
                     proposal.has_publish_permission(who.name, people)
                 });
                 proposal
-                    .check_open_revision(Some(revision))
+                    .ensure_open_at_revision(Some(revision))
                     .and_then(|()| proposal.approve(who, may_write))
             }
             edit => apply_proposal_edit(&mut proposal, edit, who, index),
         };
-        if let Err(refusal) = changed {
-            return Ok(Outcome::ProposalRefused(refusal));
+        if let Err(rejection) = changed {
+            return Ok(Outcome::ProposalRefused(rejection));
         }
         if has_texts {
             pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), Some(texts))?;
@@ -275,7 +276,7 @@ impl State {
             Some(rows::encode_proposal(proposal)),
         )?;
         self.proposals.record_proposal(proposal);
-        pending.has_proposed = true;
+        pending.proposals_changed = true;
         Ok(())
     }
 
@@ -310,12 +311,12 @@ impl State {
             pending.write(rows::PROPOSALS, rows::key(surplus), None)?;
         }
         while let Some(surplus) = self.proposals.next_content_to_drop(proposal.id) {
-            self.drop_contents(pending, surplus)?;
+            self.drop_proposal_contents(pending, surplus)?;
         }
         Ok(())
     }
 
-    fn drop_contents(&mut self, pending: &mut PendingChanges, id: u64) -> Result<(), ApplyError> {
+    fn drop_proposal_contents(&mut self, pending: &mut PendingChanges, id: u64) -> Result<(), ApplyError> {
         pending.write(rows::PROPOSAL_CONTENTS, rows::key(id), None)?;
         let Some(mut proposal) = read_proposal(pending, id)? else {
             self.proposals.remove(id);
@@ -325,9 +326,10 @@ impl State {
         self.write_proposal(pending, &proposal)
     }
 
-    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the same
-    /// configs onto its contents, so they can be published if it was published, and are outdated otherwise. A proposal
-    /// that was written before this one existed does not fail with it.
+    /// Called when a proposal is no longer scheduled. Rebases the proposals that are scheduled later for the
+    /// same configs onto its contents, so they can be published if it was published, and are outdated
+    /// otherwise. If `earlier` was not published, proposals last revised before it was opened are left
+    /// unchanged.
     fn rebase_later_proposals(
         &mut self,
         pending: &mut PendingChanges,
@@ -373,10 +375,11 @@ impl State {
         who: Actor<'_>,
         index: Index,
     ) -> Result<Option<Outcome>, ApplyError> {
-        let checked = proposal.check_open_revision(Some(revision));
-        if let Err(refusal) = checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
+        let checked = proposal.ensure_open_at_revision(Some(revision));
+        if let Err(rejection) =
+            checked.and_then(|()| self.check_publish(pending, proposal, is_due, who.now_ms))
         {
-            return Ok(Some(Outcome::ProposalRefused(refusal)));
+            return Ok(Some(Outcome::ProposalRefused(rejection)));
         }
         let schedule = proposal.schedule.clone().filter(|_| is_due);
         let by = schedule.map_or_else(|| who.name.to_owned(), |schedule| schedule.user);
@@ -397,9 +400,9 @@ impl State {
                 let put =
                     super::resource::with_publish_time(pending, rows::read_resource(texts)?, who.now_ms)?;
                 let put = Command::Resource(Box::new(put));
-                self.execute_and_audit(pending, put, Some(author), Approval::Needless, index)?
+                self.execute_and_audit(pending, put, Some(author), Approval::NotRequired, index)?
             }
-            None => self.publish_steps(pending, proposal, rows::read_contents(texts)?, who, index)?,
+            None => self.publish_proposed_configs(pending, proposal, rows::read_contents(texts)?, who, index)?,
         };
         if matches!(outcome, Outcome::BatchRefused { .. } | Outcome::ResourceRefused) {
             return Ok(Some(outcome));
@@ -408,7 +411,7 @@ impl State {
         Ok(None)
     }
 
-    fn publish_steps(
+    fn publish_proposed_configs(
         &mut self,
         pending: &mut PendingChanges,
         proposal: &Proposal,
@@ -418,14 +421,14 @@ impl State {
     ) -> Result<Outcome, ApplyError> {
         for (position, (step, proposed)) in (0..).zip(steps.iter_mut().zip(&proposal.configs)) {
             if !proposed.base_attributes_match(self.current_version(pending, proposed).as_ref()) {
-                let reason = BatchStepError::Unexpected;
+                let reason = BatchStepError::PreconditionFailed;
                 return Ok(Outcome::BatchRefused { position, reason });
             }
             if proposed.after != 0 {
                 step.expected = Md5::from_hex(&proposed.old_md5)
-                    .map_or(StepPrecondition::Nothing, StepPrecondition::Content);
+                    .map_or(StepPrecondition::Absent, StepPrecondition::Content);
             }
-            annotate_step(step, proposal, who);
+            add_proposal_details_to_step(step, proposal, who);
         }
         self.apply_config_batch(pending, &steps, index)
     }
@@ -447,10 +450,13 @@ impl State {
             return Err(ProposalError::Superseded);
         }
         self.query_approvers(pending, now_ms, |people| {
-            if !proposal.current_approvals(&self.rules, people).are_enough() {
+            if !proposal
+                .current_approvals(&self.rules, people)
+                .meets_required_count()
+            {
                 return Err(ProposalError::NotApproved);
             }
-            match is_due && !proposal.scheduler_may_publish(people) {
+            match is_due && !proposal.scheduling_user_may_publish(people) {
                 true => Err(ProposalError::NotAllowed),
                 false => Ok(()),
             }
@@ -471,7 +477,7 @@ impl State {
         let row = (!stored.is_empty()).then(|| rows::encode_rules(&stored));
         pending.write(rows::APPROVAL_RULES, namespace.as_str().as_bytes().to_vec(), row)?;
         self.rules.set(namespace, stored);
-        pending.has_proposed = true;
+        pending.proposals_changed = true;
         Ok(Outcome::ProposalDone(0))
     }
 }
@@ -505,7 +511,7 @@ pub(super) fn record_credential_change(
 ) -> Result<(), ApplyError> {
     let (user, row) = match edit {
         AccessEdit::SetPassword { user, .. } | AccessEdit::Link { user, .. } => {
-            (user, Some(rows::encode_credential_index(index.0)))
+            (user, Some(rows::encode_credential_change_index(index.0)))
         }
         AccessEdit::DeleteUser(user) => (user, None),
         _ => return Ok(()),
@@ -539,28 +545,28 @@ fn apply_proposal_edit(
 ) -> Result<(), ProposalError> {
     match edit {
         Edit::Schedule { revision, time, .. } => {
-            proposal.check_open_revision(Some(revision))?;
+            proposal.ensure_open_at_revision(Some(revision))?;
             proposal.revise(index.0, time, who);
         }
         Edit::Reject { text, .. } => {
-            proposal.check_open_revision(None)?;
+            proposal.ensure_open_at_revision(None)?;
             proposal.reject(text, who);
         }
         Edit::Withdraw { .. } => {
-            proposal.check_open_revision(None)?;
+            proposal.ensure_open_at_revision(None)?;
             proposal.finish(ProposalStatus::Withdrawn, who);
         }
         Edit::Comment { text, .. } => proposal.add_comment(text, who)?,
         Edit::Fail { revision, why, .. } => {
-            proposal.check_open_revision(Some(revision))?;
+            proposal.ensure_open_at_revision(Some(revision))?;
             proposal.schedule = None;
             proposal.error = why;
         }
         Edit::Close { revision, .. } => {
-            proposal.check_open_revision(Some(revision))?;
-            proposal.close(who);
+            proposal.ensure_open_at_revision(Some(revision))?;
+            proposal.close_as_outdated(who);
         }
-        // The proposal is still open.
+        // The contents of an open proposal cannot be dropped.
         Edit::DropTexts { .. } => return Err(ProposalError::Superseded),
         // These edits are handled by the caller.
         Edit::Open { .. }
@@ -572,8 +578,9 @@ fn apply_proposal_edit(
     Ok(())
 }
 
-/// Annotates a step with the publish time and publisher, and with the reason, proposer and approvers of the proposal.
-fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
+/// Annotates a batch step with the publish time and publisher, and with the reason, proposer and approvers of
+/// the proposal.
+fn add_proposal_details_to_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     let authorship = step.authorship_mut();
     authorship.now_ms = who.now_ms;
     who.name.clone_into(&mut authorship.user);
@@ -595,7 +602,7 @@ fn annotate_step(step: &mut Step, proposal: &Proposal, who: Actor<'_>) {
     };
 }
 
-fn authorships(command: &mut Command) -> Vec<&mut Authorship> {
+fn change_authors_mut(command: &mut Command) -> Vec<&mut Authorship> {
     match command {
         Command::ConfigPut(publish) => vec![&mut publish.authorship],
         Command::ConfigRemove(removal) => vec![&mut removal.authorship],

@@ -1,4 +1,4 @@
-//! Log encoding of changes to the sync task and its records.
+//! Log encoding of changes to the registry sync task and its per-object sync state.
 
 use bytes::Bytes;
 use proto::command as wire;
@@ -11,7 +11,7 @@ use super::naming::{
 };
 use super::{CommandError, NAMING_BATCH_MAX, key_from_wire, key_to_wire, md5_from_wire, namespace_from_wire};
 use crate::follow::{
-    BaseMd5s, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
+    LastSyncedMd5Pair, Registered, RegistryId, SYNC_STRING_BYTES_MAX, Side, SyncEdit, SyncKey, SyncPhase, SyncRecord,
     SyncTask,
 };
 use crate::model::{Endpoint, Md5, ServiceKey};
@@ -19,13 +19,13 @@ use crate::model::{Endpoint, Md5, ServiceKey};
 pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
     let edit = match edit {
         SyncEdit::Begin(task) => Wire::Begin(task_to_wire(task)),
-        SyncEdit::Turn(phase) => Wire::Turn(phase_to_wire(*phase).into()),
+        SyncEdit::SetPhase(phase) => Wire::Turn(phase_to_wire(*phase).into()),
         SyncEdit::Confirm => Wire::Confirm(true),
-        SyncEdit::Note(notes) => Wire::Notes(wire::FollowNotes {
+        SyncEdit::PutRecords(notes) => Wire::Notes(wire::FollowNotes {
             notes: notes.iter().map(sync_entry_to_wire).collect(),
         }),
         SyncEdit::Copy(copies) => Wire::Copies(wire::FollowCopies {
-            copies: copies.iter().map(synced_instance_to_wire).collect(),
+            copies: copies.iter().map(mirrored_instance_to_wire).collect(),
         }),
         SyncEdit::Report(report) => Wire::Report(report.to_string()),
         SyncEdit::End => Wire::End(true),
@@ -36,28 +36,28 @@ pub(super) fn to_wire(edit: &SyncEdit) -> wire::FollowEdit {
 pub(super) fn from_wire(edit: wire::FollowEdit) -> Result<SyncEdit, CommandError> {
     Ok(match edit.edit.ok_or(CommandError::Kind)? {
         Wire::Begin(task) => SyncEdit::Begin(task_from_wire(task)?),
-        Wire::Turn(phase) => SyncEdit::Turn(phase_from_wire(phase)?),
+        Wire::Turn(phase) => SyncEdit::SetPhase(phase_from_wire(phase)?),
         Wire::Confirm(_) => SyncEdit::Confirm,
-        Wire::Notes(notes) => SyncEdit::Note(convert_each(notes.notes, sync_entry_from_wire)?),
-        Wire::Copies(copies) => SyncEdit::Copy(convert_each(copies.copies, synced_instance_from_wire)?),
-        Wire::Report(report) => SyncEdit::Report(checked_string(report)?),
+        Wire::Notes(notes) => SyncEdit::PutRecords(convert_batch(notes.notes, sync_entry_from_wire)?),
+        Wire::Copies(copies) => SyncEdit::Copy(convert_batch(copies.copies, mirrored_instance_from_wire)?),
+        Wire::Report(report) => SyncEdit::Report(check_string_length(report)?),
         Wire::End(_) => SyncEdit::End,
     })
 }
 
-fn convert_each<W, T>(
+fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many sync items in a batch"));
+        return Err(CommandError::Malformed("too many items in a registry sync command"));
     }
     list.into_iter().map(one).collect()
 }
 
-fn checked_string(text: String) -> Result<Box<str>, CommandError> {
+fn check_string_length(text: String) -> Result<Box<str>, CommandError> {
     if text.len() > SYNC_STRING_BYTES_MAX {
-        return Err(CommandError::Malformed("a sync field is too long"));
+        return Err(CommandError::Malformed("a string in a registry sync command is too long"));
     }
     Ok(text.into())
 }
@@ -67,7 +67,7 @@ pub(in crate::state) fn task_to_wire(task: &SyncTask) -> wire::FollowTask {
         url: task.url.to_string(),
         user: task.user.to_string(),
         password: task.password.to_string(),
-        ours_decides: task.decides == Side::Ours,
+        ours_decides: task.conflict_winner == Side::Local,
         namespaces: task.namespaces.iter().map(|id| id.as_str().to_owned()).collect(),
         phase: phase_to_wire(task.phase).into(),
         confirmed: task.confirmed,
@@ -79,20 +79,20 @@ pub(in crate::state) fn task_to_wire(task: &SyncTask) -> wire::FollowTask {
 
 pub(in crate::state) fn task_from_wire(task: wire::FollowTask) -> Result<SyncTask, CommandError> {
     Ok(SyncTask {
-        url: checked_string(task.url)?,
-        user: checked_string(task.user)?,
-        password: checked_string(task.password)?,
-        decides: if task.ours_decides {
-            Side::Ours
+        url: check_string_length(task.url)?,
+        user: check_string_length(task.user)?,
+        password: check_string_length(task.password)?,
+        conflict_winner: if task.ours_decides {
+            Side::Local
         } else {
-            Side::Theirs
+            Side::Remote
         },
-        namespaces: convert_each(task.namespaces, |id| namespace_from_wire(&id))?,
+        namespaces: convert_batch(task.namespaces, |id| namespace_from_wire(&id))?,
         phase: phase_from_wire(task.phase)?,
         confirmed: task.confirmed,
         is_read_only: task.read_only,
         decrypts: task.decrypts,
-        bases: convert_each(task.bases, |id| Ok(RegistryId(id)))?,
+        bases: convert_batch(task.bases, |id| Ok(RegistryId(id)))?,
     })
 }
 
@@ -144,7 +144,7 @@ fn sync_entry_to_wire((about, note): &(SyncKey, Option<SyncRecord>)) -> wire::Fo
 }
 
 fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncRecord>), CommandError> {
-    let missing = CommandError::Malformed("a sync record has no subject");
+    let missing = CommandError::Malformed("an item in a registry sync command has no key");
     let about = match note.about.ok_or(missing)? {
         About::Config(key) => SyncKey::Config(key_from_wire(Some(key))?),
         About::Persistent(place) => {
@@ -163,16 +163,16 @@ fn sync_entry_from_wire(note: wire::FollowNote) -> Result<(SyncKey, Option<SyncR
 pub(in crate::state) fn sync_record_to_wire(note: &SyncRecord) -> wire::FollowMemory {
     let bytes = |md5: &Md5| Bytes::copy_from_slice(md5.as_bytes());
     match note {
-        SyncRecord::Made => wire::FollowMemory::default(),
-        SyncRecord::Agreed {
-            agreed,
-            lost,
+        SyncRecord::RemoteCopy => wire::FollowMemory::default(),
+        SyncRecord::InSync {
+            md5s,
+            loser_md5,
             registry,
         } => wire::FollowMemory {
             registry: registry.0,
-            theirs: bytes(&agreed.theirs),
-            ours: bytes(&agreed.ours),
-            lost: lost.as_ref().map(bytes).unwrap_or_default(),
+            theirs: bytes(&md5s.remote),
+            ours: bytes(&md5s.local),
+            lost: loser_md5.as_ref().map(bytes).unwrap_or_default(),
         },
     }
 }
@@ -181,20 +181,20 @@ pub(in crate::state) fn sync_record_from_wire(
     memory: wire::FollowMemory,
 ) -> Result<SyncRecord, CommandError> {
     if memory == wire::FollowMemory::default() {
-        return Ok(SyncRecord::Made);
+        return Ok(SyncRecord::RemoteCopy);
     }
     let lost = (!memory.lost.is_empty()).then(|| md5_from_wire(&memory.lost));
-    Ok(SyncRecord::Agreed {
-        agreed: BaseMd5s {
-            theirs: md5_from_wire(&memory.theirs)?,
-            ours: md5_from_wire(&memory.ours)?,
+    Ok(SyncRecord::InSync {
+        md5s: LastSyncedMd5Pair {
+            remote: md5_from_wire(&memory.theirs)?,
+            local: md5_from_wire(&memory.ours)?,
         },
-        lost: lost.transpose()?,
+        loser_md5: lost.transpose()?,
         registry: RegistryId(memory.registry),
     })
 }
 
-fn synced_instance_to_wire(
+fn mirrored_instance_to_wire(
     (service, endpoint, copy): &(ServiceKey, Endpoint, Option<Registered>),
 ) -> wire::FollowCopy {
     wire::FollowCopy {
@@ -203,12 +203,12 @@ fn synced_instance_to_wire(
     }
 }
 
-fn synced_instance_from_wire(
+fn mirrored_instance_from_wire(
     copy: wire::FollowCopy,
 ) -> Result<(ServiceKey, Endpoint, Option<Registered>), CommandError> {
     let place = copy
         .place
-        .ok_or(CommandError::Malformed("an instance copy has no location"))?;
+        .ok_or(CommandError::Malformed("the key of a mirrored instance is missing"))?;
     let (service, endpoint) = instance_key_from_wire(place)?;
     let copy = copy.instance.map(|instance| instance_from_wire(Some(instance)));
     Ok((service, endpoint, copy.transpose()?))
@@ -229,16 +229,16 @@ mod tests {
             ServiceKey::new(&dev, "g", "s"),
             Endpoint::new("10.0.0.1", 80, "c"),
         );
-        let agreed = BaseMd5s {
-            theirs: Md5([1; 16]),
-            ours: Md5([2; 16]),
+        let agreed = LastSyncedMd5Pair {
+            remote: Md5([1; 16]),
+            local: Md5([2; 16]),
         };
         let lost = Some(Md5([3; 16]));
         let task = SyncTask {
             url: "http://10.0.0.9:8848".into(),
             user: "u".into(),
             password: "p".into(),
-            decides: Side::Ours,
+            conflict_winner: Side::Local,
             namespaces: vec![NamespaceId::default(), dev.clone()],
             phase: SyncPhase::Paused,
             confirmed: 3,
@@ -254,17 +254,17 @@ mod tests {
         let config = SyncKey::Config(ConfigKey::new(&dev, "g", "a"));
         for edit in [
             SyncEdit::Begin(task),
-            SyncEdit::Turn(SyncPhase::Dropping),
+            SyncEdit::SetPhase(SyncPhase::Dropping),
             SyncEdit::Confirm,
-            SyncEdit::Note(vec![
+            SyncEdit::PutRecords(vec![
                 (
                     config.clone(),
-                    Some(SyncRecord::from_sync_base(agreed, RegistryId(7))),
+                    Some(SyncRecord::from_last_synced_entry(agreed, RegistryId(7))),
                 ),
                 (
                     SyncKey::Namespace(dev.clone()),
-                    Some(SyncRecord::from_sync_base(
-                        BaseMd5s::NAMESPACE_EXISTS,
+                    Some(SyncRecord::from_last_synced_entry(
+                        LastSyncedMd5Pair::NAMESPACE_EXISTS,
                         RegistryId(7),
                     )),
                 ),
@@ -274,7 +274,7 @@ mod tests {
                 ),
                 (
                     SyncKey::Copy(service.clone(), endpoint.clone()),
-                    Some(SyncRecord::Made),
+                    Some(SyncRecord::RemoteCopy),
                 ),
                 (config, None),
             ]),

@@ -40,18 +40,18 @@ pub enum NamingCommand {
     Health(Vec<(ServiceKey, Endpoint, bool)>),
     /// Creates a service.
     ServiceCreate {
-        /// The service.
+        /// Key of the service to create.
         service: ServiceKey,
         /// Settings of the service.
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
     },
     /// Changes the settings of a service. If it already has settings, the kind of its instances (ephemeral or
     /// persistent) is kept.
     ServicePut {
-        /// The service.
+        /// Key of the service to update.
         service: ServiceKey,
         /// Settings of the service.
-        set: ServiceMetadata,
+        settings: ServiceMetadata,
     },
     /// Removes a service that has no persistent instances, with the settings of its clusters and instances. Ephemeral
     /// instances are not part of the replicated state, so the proposer checks that there are none.
@@ -63,7 +63,7 @@ pub enum NamingCommand {
         /// Name of the cluster.
         cluster: Arc<str>,
         /// Settings of the cluster.
-        set: ClusterMetadata,
+        settings: ClusterMetadata,
         /// Kind of instances for a service that has no settings yet.
         ephemeral: bool,
     },
@@ -118,28 +118,30 @@ impl NamingCommand {
             NamingCommand::Health(results) => Wire::NamingHealth(wire::NamingHealth {
                 results: results.iter().map(health_to_wire).collect(),
             }),
-            NamingCommand::ServiceCreate { service, set } => {
+            NamingCommand::ServiceCreate { service, settings } => {
                 Wire::NamingServiceCreate(wire::NamingServiceCreate {
                     service: Some(service_key_to_wire(service)),
-                    settings: Some(service_to_wire(set)),
+                    settings: Some(service_to_wire(settings)),
                 })
             }
-            NamingCommand::ServicePut { service, set } => Wire::NamingServicePut(wire::NamingServicePut {
-                service: Some(service_key_to_wire(service)),
-                settings: Some(service_to_wire(set)),
-            }),
+            NamingCommand::ServicePut { service, settings } => {
+                Wire::NamingServicePut(wire::NamingServicePut {
+                    service: Some(service_key_to_wire(service)),
+                    settings: Some(service_to_wire(settings)),
+                })
+            }
             NamingCommand::ServiceRemove(service) => Wire::NamingServiceRemove(wire::NamingServiceRemove {
                 service: Some(service_key_to_wire(service)),
             }),
             NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings,
                 ephemeral,
             } => Wire::NamingClusterPut(wire::NamingClusterPut {
                 service: Some(service_key_to_wire(service)),
                 cluster: cluster.to_string(),
-                settings: Some(cluster_to_wire(set)),
+                settings: Some(cluster_to_wire(settings)),
                 ephemeral: *ephemeral,
             }),
             NamingCommand::OverridePut {
@@ -175,15 +177,15 @@ impl NamingCommand {
                 endpoint: endpoint_from_wire(remove.endpoint)?,
             },
             Wire::NamingHealth(health) => {
-                NamingCommand::Health(convert_each(health.results, health_from_wire)?)
+                NamingCommand::Health(convert_batch(health.results, health_from_wire)?)
             }
             Wire::NamingServiceCreate(create) => NamingCommand::ServiceCreate {
                 service: service_key_from_wire(create.service)?,
-                set: service_from_wire(create.settings)?,
+                settings: service_from_wire(create.settings)?,
             },
             Wire::NamingServicePut(put) => NamingCommand::ServicePut {
                 service: service_key_from_wire(put.service)?,
-                set: service_from_wire(put.settings)?,
+                settings: service_from_wire(put.settings)?,
             },
             Wire::NamingServiceRemove(remove) => {
                 NamingCommand::ServiceRemove(service_key_from_wire(remove.service)?)
@@ -191,15 +193,15 @@ impl NamingCommand {
             Wire::NamingClusterPut(put) => NamingCommand::ClusterPut {
                 service: service_key_from_wire(put.service)?,
                 cluster: check_key_part(&put.cluster)?.into(),
-                set: cluster_from_wire(put.settings)?,
+                settings: cluster_from_wire(put.settings)?,
                 ephemeral: put.ephemeral,
             },
             Wire::NamingOverridePut(put) => override_put_from_wire(put)?,
             Wire::NamingSweep(sweep) => NamingCommand::Sweep {
-                services: convert_each(sweep.services, |one| {
+                services: convert_batch(sweep.services, |one| {
                     Ok((service_key_from_wire(one.service)?, Index(one.index)))
                 })?,
-                overrides: convert_each(sweep.overrides, |one| {
+                overrides: convert_batch(sweep.overrides, |one| {
                     let service = service_key_from_wire(one.service)?;
                     Ok((service, endpoint_from_wire(one.endpoint)?, Index(one.index)))
                 })?,
@@ -222,12 +224,12 @@ impl NamingCommand {
 }
 
 /// Converts each item of a list, which must not exceed the limit of a batch.
-fn convert_each<W, T>(
+fn convert_batch<W, T>(
     list: Vec<W>,
     one: impl Fn(W) -> Result<T, CommandError>,
 ) -> Result<Vec<T>, CommandError> {
     if list.len() > NAMING_BATCH_MAX {
-        return Err(CommandError::Malformed("too many naming items in a batch"));
+        return Err(CommandError::Malformed("too many services or instances in one command"));
     }
     list.into_iter().map(one).collect()
 }
@@ -247,7 +249,7 @@ fn override_put_to_wire(
         weight: patch.weight,
         enabled: patch.enabled,
         until_ms: patch.until_ms,
-        over_ms: patch.over_ms,
+        over_ms: patch.if_expired_by_ms,
         metadata: match &patch.metadata {
             MetadataPatch::Keep => None,
             MetadataPatch::Set(metadata) => Some(Wire::Set(pairs(metadata))),
@@ -272,12 +274,12 @@ fn override_put_from_wire(put: wire::NamingOverridePut) -> Result<NamingCommand,
     };
     Ok(NamingCommand::OverridePut {
         service: service_key_from_wire(put.service)?,
-        endpoints: convert_each(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
+        endpoints: convert_batch(put.endpoints, |endpoint| endpoint_from_wire(Some(endpoint)))?,
         patch: OverridePatch {
             weight,
             enabled: put.enabled,
             until_ms: put.until_ms,
-            over_ms: put.over_ms,
+            if_expired_by_ms: put.over_ms,
             metadata,
         },
     })
@@ -326,7 +328,7 @@ pub(super) fn service_key_to_wire(service: &ServiceKey) -> wire::ServiceKey {
 }
 
 pub(super) fn service_key_from_wire(key: Option<wire::ServiceKey>) -> Result<ServiceKey, CommandError> {
-    let key = key.ok_or(CommandError::Malformed("a service is missing"))?;
+    let key = key.ok_or(CommandError::Malformed("the service key is missing"))?;
     let key = ServiceKey::new(&NamespaceId::new(&key.namespace), &key.group, &key.name);
     if key.is_storable() && key.as_bytes().len() <= KEY_BYTES_MAX {
         Ok(key)
@@ -344,7 +346,7 @@ pub(super) fn endpoint_to_wire(endpoint: &Endpoint) -> wire::Endpoint {
 }
 
 pub(super) fn endpoint_from_wire(endpoint: Option<wire::Endpoint>) -> Result<Endpoint, CommandError> {
-    let endpoint = endpoint.ok_or(CommandError::Malformed("an endpoint is missing"))?;
+    let endpoint = endpoint.ok_or(CommandError::Malformed("the instance endpoint is missing"))?;
     Ok(Endpoint {
         ip: check_key_part(&endpoint.ip)?.into(),
         port: port_from_wire(endpoint.port)?,
@@ -421,7 +423,7 @@ pub(in crate::state) fn service_to_wire(set: &ServiceMetadata) -> wire::ServiceS
 pub(in crate::state) fn service_from_wire(
     settings: Option<wire::ServiceSettings>,
 ) -> Result<ServiceMetadata, CommandError> {
-    let settings = settings.ok_or(CommandError::Malformed("the settings are missing"))?;
+    let settings = settings.ok_or(CommandError::Malformed("the service settings are missing"))?;
     if !settings.protect_threshold.is_finite() {
         return Err(CommandError::Malformed("invalid protection threshold"));
     }
@@ -446,7 +448,7 @@ pub(in crate::state) fn cluster_to_wire(set: &ClusterMetadata) -> wire::ClusterS
 pub(in crate::state) fn cluster_from_wire(
     settings: Option<wire::ClusterSettings>,
 ) -> Result<ClusterMetadata, CommandError> {
-    let settings = settings.ok_or(CommandError::Malformed("the settings are missing"))?;
+    let settings = settings.ok_or(CommandError::Malformed("the cluster settings are missing"))?;
     Ok(ClusterMetadata {
         check_port: port_from_wire(settings.check_port)?,
         use_instance_port: settings.use_instance_port,

@@ -10,7 +10,7 @@ use crate::proposal::{Edit, ProposedChange};
 /// A change to a proposal, with its contents.
 #[derive(Clone, Debug, PartialEq)]
 pub struct ProposalEdit {
-    /// The change.
+    /// The operation on the proposal.
     pub edit: Edit,
     /// The proposed config changes; empty to keep the current ones.
     pub steps: Vec<Step>,
@@ -19,7 +19,7 @@ pub struct ProposalEdit {
 }
 
 impl From<Edit> for ProposalEdit {
-    /// Creates a change without contents.
+    /// Creates an edit that carries no proposed content.
     fn from(edit: Edit) -> ProposalEdit {
         ProposalEdit {
             edit,
@@ -30,13 +30,13 @@ impl From<Edit> for ProposalEdit {
 }
 
 impl ProposalEdit {
-    /// Returns the targets of the proposed changes.
+    /// Returns which configs, prompt or skill the proposal changes.
     pub fn proposed_changes(&self) -> Vec<ProposedChange> {
         match &self.resource {
             Some(put) => vec![ProposedChange::from_ai_resource_write(put)],
             None => {
                 let of_step = |step| ProposedChange {
-                    subject: self.subject().map(str::to_owned),
+                    subject: self.mcp_server_or_agent_name().map(str::to_owned),
                     ..ProposedChange::from_batch_step(step)
                 };
                 self.steps.iter().map(of_step).collect()
@@ -44,7 +44,7 @@ impl ProposalEdit {
         }
     }
 
-    fn subject(&self) -> Option<&str> {
+    fn mcp_server_or_agent_name(&self) -> Option<&str> {
         match &self.edit {
             Edit::Open { subject, .. } => subject.as_deref(),
             _ => None,
@@ -53,13 +53,13 @@ impl ProposalEdit {
 
     pub(super) fn requires_feature_level_4(&self) -> bool {
         self.resource.is_some()
-            || self.subject().is_some()
+            || self.mcp_server_or_agent_name().is_some()
             || matches!(self.edit, Edit::Close { .. } | Edit::DropTexts { .. })
     }
 
     /// Whether the edit is accepted when the disk is nearly full: it closes a proposal, cancels a schedule, or leads to
     /// a removal. An approval is accepted too, because it does not identify the change and adds only a name.
-    pub(super) fn frees_space(&self) -> bool {
+    pub(super) fn is_allowed_on_full_disk(&self) -> bool {
         let is_removal = |step: &Step| matches!(step.change, StepChange::Remove(_));
         match &self.edit {
             Edit::Open { .. } | Edit::Revise { .. } => match &self.resource {
@@ -81,7 +81,7 @@ impl ProposalEdit {
 
 pub(super) fn to_wire(edit: &ProposalEdit) -> wire::ProposalEdit {
     wire::ProposalEdit {
-        // Cannot fail for strings and numbers.
+        // Serialization cannot fail, because the value contains only strings and numbers.
         edit: serde_json::to_string(&edit.edit).unwrap_or_default(),
         changes: Some(batch::to_wire(&edit.steps)),
         resource: edit.resource.as_deref().map(resource::to_wire),

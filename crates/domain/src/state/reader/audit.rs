@@ -7,28 +7,28 @@ use storage::TablesView;
 use super::{ReadError, Reader};
 use crate::kinds::Action;
 use crate::state::audit::{AuditRowRange, Record};
-use crate::state::rows;
+use crate::state::row_codec;
 
-/// Number of rows that are read in one scan.
+/// Number of audit rows that are read in one scan.
 const ROWS_PER_SCAN: u64 = 512;
 
 /// A contiguous range of audit rows, oldest first.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct AuditRows {
-    /// The rows with their numbers, which ascend without gaps.
+    /// The audit rows with their IDs, which ascend without gaps.
     pub rows: Vec<(u64, Record)>,
-    /// Number of the oldest existing row.
+    /// ID of the oldest audit row.
     pub oldest: u64,
-    /// Number that the next row will get.
+    /// ID that the next audit row will get.
     pub next: u64,
 }
 
 impl Reader {
-    /// Returns at most `rows_max` audit rows starting at number `from`, oldest first.
+    /// Returns at most `rows_max` audit rows starting at the ID `from`, oldest first.
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn audit_rows_from_number(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
+    pub fn audit_rows_from_id(&self, from: u64, rows_max: usize) -> Result<AuditRows, ReadError> {
         let tables = self.tables()?;
         let AuditRowRange { oldest, next } = read_audit_row_range(&tables)?;
         let numbers = (from.max(oldest)..next).take(rows_max);
@@ -37,8 +37,8 @@ impl Reader {
         self.check_not_reloading(AuditRows { rows, oldest, next })
     }
 
-    /// Calls `found` with the number and record of each audit row, newest first, until it returns `Break`. With
-    /// `below`, begins at the row before that number.
+    /// Calls `found` with the ID and record of each audit row, newest first, until it returns `Break`. With
+    /// `below`, begins at the row before that ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -50,13 +50,13 @@ impl Reader {
         let tables = self.tables()?;
         let head = read_audit_row_range(&tables)?;
         let mut end = below.unwrap_or(head.next).min(head.next);
-        // A scan reads each block once, whereas a lookup per row would read it many times.
+        // A scan reads each block once, whereas a lookup per audit row would read it many times.
         while end > head.oldest {
             let start = end.saturating_sub(ROWS_PER_SCAN).max(head.oldest);
-            let keys = (rows::audit::key(start), rows::audit::key(end));
-            let scanned = tables.scan_range(rows::audit::AUDIT, &keys.0..&keys.1);
+            let keys = (row_codec::audit::key(start), row_codec::audit::key(end));
+            let scanned = tables.scan_range(row_codec::audit::AUDIT, &keys.0..&keys.1);
             for (key, row) in scanned.collect::<Result<Vec<_>, _>>()?.into_iter().rev() {
-                if found(rows::audit::read_key(&key)?, rows::audit::read_record(row)?).is_break() {
+                if found(row_codec::audit::read_key(&key)?, row_codec::audit::read_record(row)?).is_break() {
                     return self.check_not_reloading(());
                 }
             }
@@ -69,7 +69,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn oldest_audit_ms(&self) -> Result<Option<i64>, ReadError> {
+    pub fn oldest_audit_time_ms(&self) -> Result<Option<i64>, ReadError> {
         let tables = self.tables()?;
         let head = read_audit_row_range(&tables)?;
         if head.oldest == head.next {
@@ -80,15 +80,15 @@ impl Reader {
 }
 
 fn read_audit_row_range(tables: &TablesView) -> Result<AuditRowRange, ReadError> {
-    let row = tables.get(rows::audit::HEAD, rows::SINGLETON_KEY)?;
-    Ok(row.map(rows::audit::read_head).transpose()?.unwrap_or_default())
+    let row = tables.get(row_codec::audit::HEAD, row_codec::SINGLETON_KEY)?;
+    Ok(row.map(row_codec::audit::read_row_range).transpose()?.unwrap_or_default())
 }
 
 /// Reads an audit row. A damaged row that an operator has discarded is returned as a placeholder.
 fn read_audit_record(tables: &TablesView, number: u64) -> Result<Record, ReadError> {
-    let row = tables.get(rows::audit::AUDIT, &rows::audit::key(number))?;
+    let row = tables.get(row_codec::audit::AUDIT, &row_codec::audit::key(number))?;
     Ok(row
-        .map(rows::audit::read_record)
+        .map(row_codec::audit::read_record)
         .transpose()?
         .unwrap_or_else(|| Record {
             action: Action::AuditLost.name().to_owned(),

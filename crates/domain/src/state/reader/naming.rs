@@ -8,7 +8,7 @@ use raft::Index;
 use super::{ReadError, Reader};
 use crate::model::{Endpoint, ServiceKey};
 use crate::naming::{InstanceOverride, ReplicatedNamingValue, ServiceMetadata, StoredInstance};
-use crate::state::rows::{follow, naming as rows};
+use crate::state::row_codec::{follow, naming as rows};
 
 /// An instance override, with the data that the leader needs to maintain it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -80,7 +80,7 @@ impl Reader {
             let (set, _) = rows::read_service(row)?;
             found(ReplicatedNamingValue::Service {
                 service: rows::read_service_key(&key)?,
-                set: Some(set),
+                value: Some(set),
             });
         }
         for row in tables.scan(rows::CLUSTERS, &[]) {
@@ -89,7 +89,7 @@ impl Reader {
             found(ReplicatedNamingValue::Cluster {
                 service,
                 cluster: Arc::from(cluster),
-                set: Some(rows::read_cluster(row)?),
+                value: Some(rows::read_cluster(row)?),
             });
         }
         // Overrides come before the instances, so that an instance never appears without its override.
@@ -100,7 +100,7 @@ impl Reader {
             found(ReplicatedNamingValue::Override {
                 service,
                 endpoint,
-                set: Some(set),
+                value: Some(set),
             });
         }
         for row in tables.scan(rows::INSTANCES, &[]) {
@@ -109,16 +109,16 @@ impl Reader {
             found(ReplicatedNamingValue::Instance {
                 service,
                 endpoint,
-                set: Some(rows::read_instance(row)?),
+                value: Some(rows::read_instance(row)?),
             });
         }
-        for row in tables.scan(follow::SYNCED_INSTANCES, &[]) {
+        for row in tables.scan(follow::MIRRORED_INSTANCES, &[]) {
             let (key, row) = row?;
             let (service, endpoint) = rows::read_instance_key(&key)?;
             found(ReplicatedNamingValue::Copy {
                 service,
                 endpoint,
-                set: Some(rows::read_instance(row)?),
+                value: Some(rows::read_instance(row)?),
             });
         }
         self.check_not_reloading(tables.applied_position().id.index)
@@ -137,7 +137,8 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// Services that have settings, each with the log index of its newest change, and whether it awaits instances.
+    /// Services that have settings, each with the log index of its newest change, and whether it was imported
+    /// and has had no instance yet.
     ///
     /// # Errors
     /// See [`ReadError`].

@@ -17,7 +17,7 @@ use crate::proposal::{
     Actor, ApprovalContext, Approvals, Edit, PROPOSAL_RETENTION_MS, Proposal, ProposalIndex, ProposalStatus,
     ProposedChange, PublishedVersion, Rules,
 };
-use crate::state::rows::{proposal as rows, resource};
+use crate::state::row_codec::{proposal as rows, resource};
 use crate::state::{Author, AuthorType, Feature, ProposalEdit};
 
 impl Reader {
@@ -33,7 +33,7 @@ impl Reader {
         self.check_not_reloading(found)
     }
 
-    /// A proposal by its number.
+    /// Returns the proposal with this ID.
     ///
     /// # Errors
     /// See [`ReadError`].
@@ -91,7 +91,7 @@ impl Reader {
             if proposal.phase == ProposalStatus::Open {
                 approvals = proposal.current_approvals(&rules, self.approval_context(&directory, now_ms));
                 for one in &proposal.configs {
-                    is_outdated = is_outdated || self.is_outdated(&proposal, one, &timed)?;
+                    is_outdated = is_outdated || self.is_change_outdated(&proposal, one, &timed)?;
                 }
                 is_outdated |= proposal.rules.as_ref().is_some_and(|wanted| {
                     rules.for_namespace(&NamespaceId::new(&wanted.namespace_id)) != proposal.old_rules
@@ -100,7 +100,7 @@ impl Reader {
             Ok(ProposalView {
                 needed: approvals.needed,
                 given: approvals.given,
-                is_approved: approvals.are_enough(),
+                is_approved: approvals.meets_required_count(),
                 is_outdated,
                 proposal,
             })
@@ -140,14 +140,14 @@ impl Reader {
         PublishedVersion::from_stored_versions(&StoredConfigVersions { formal, grays }, &proposed.gray_name)
     }
 
-    /// Whether the base of a change has been modified, or will never be published.
-    fn is_outdated(
+    /// Whether the version that a proposed change is based on has been modified, or will never be published.
+    fn is_change_outdated(
         &self,
         proposal: &Proposal,
         one: &ProposedChange,
         timed: &[Proposal],
     ) -> Result<bool, ReadError> {
-        if let Some(key) = one.resource() {
+        if let Some(key) = one.ai_resource_key() {
             let revision = self
                 .current_resource(&key)?
                 .map_or(0, |resource| resource.revision);
@@ -156,11 +156,12 @@ impl Reader {
         let live = self.current_version(one);
         let is_awaited = |(_, before): (u64, &ProposedChange)| before.base_version_matches(live.as_ref());
         Ok(!one.base_version_matches(live.as_ref())
-            && !self.predecessor_changes(proposal, one, timed).any(is_awaited))
+            && !self.earlier_scheduled_changes(proposal, one, timed).any(is_awaited))
     }
 
-    /// Returns the earlier scheduled changes that a change builds on, with their proposal numbers, earliest first.
-    fn predecessor_changes<'a>(
+    /// Returns the earlier scheduled changes that a change builds on, with their proposal IDs, earliest
+    /// first.
+    fn earlier_scheduled_changes<'a>(
         &self,
         proposal: &'a Proposal,
         one: &'a ProposedChange,
@@ -183,7 +184,7 @@ impl Reader {
     ///
     /// # Errors
     /// See [`ReadError`].
-    pub fn review_contents(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
+    pub fn contents_for_review(&self, proposal: &Proposal) -> Result<Vec<ProposedContent>, ReadError> {
         let Some(row) = self
             .tables
             .get(rows::PROPOSAL_CONTENTS, &rows::key(proposal.id))?
@@ -202,23 +203,23 @@ impl Reader {
             }
             let live = self.current_version(one);
             let mut text =
-                ProposedContent::from_config_change(one, step_publish_request(step), live.as_ref());
-            text.is_outdated = self.is_outdated(proposal, one, &timed)?;
+                ProposedContent::from_config_change(one, publish_request_of_step(step), live.as_ref());
+            text.is_outdated = self.is_change_outdated(proposal, one, &timed)?;
             if let Some(md5) = Md5::from_hex(&one.old_md5) {
                 let base = match live.filter(|live| live.md5 == md5) {
-                    // Only the attributes may have changed.
+                    // The content may still equal the base if only the attributes have changed.
                     Some(live) => Some(live.content).filter(|_| text.is_outdated),
                     None => self.history_content(step.key(), md5)?,
                 };
                 text.base = base.map(|content| lossy_text(&content));
             }
-            if let Some((id, _)) = self.predecessor_changes(proposal, one, &timed).last() {
+            if let Some((id, _)) = self.earlier_scheduled_changes(proposal, one, &timed).last() {
                 let steps = self.proposal_contents(id)?;
                 let same = steps
                     .iter()
                     .rfind(|other| ProposedChange::from_batch_step(other).has_same_target(one));
                 let content = same
-                    .and_then(step_publish_request)
+                    .and_then(publish_request_of_step)
                     .map(|publish| lossy_text(&publish.content));
                 text.earlier = Some(EarlierScheduledChange { id, content });
             }
@@ -279,22 +280,22 @@ impl Reader {
         if self.has_too_few_approvers(shown, now_ms)? {
             warnings.push(match proposal.rules {
                 Some(_) => Warning::NoAdministrator,
-                None => Warning::Nobody,
+                None => Warning::TooFewApprovers,
             });
         }
         if let Some(due_ms) = proposal.scheduled_time_ms() {
             let then = self.approval_context(&directory, due_ms);
             let given = proposal.current_approvals(&self.approval_rules(), then).given;
-            if !proposal.scheduler_may_publish(then) || given < shown.given.min(shown.needed) {
-                warnings.push(Warning::RightsEnd);
+            if !proposal.scheduling_user_may_publish(then) || given < shown.given.min(shown.needed) {
+                warnings.push(Warning::PermissionsExpire);
             }
             let timed = self.scheduled_proposals()?;
             let earlier = proposal
                 .configs
                 .iter()
-                .filter_map(|one| self.predecessor_changes(proposal, one, &timed).last());
+                .filter_map(|one| self.earlier_scheduled_changes(proposal, one, &timed).last());
             let ids: BTreeSet<_> = earlier.map(|(id, _)| id).collect();
-            warnings.extend(ids.into_iter().map(Warning::After));
+            warnings.extend(ids.into_iter().map(Warning::DependsOn));
         }
         Ok(warnings.iter().map(Warning::to_string).collect())
     }
@@ -315,7 +316,7 @@ impl Reader {
                 .approval_context(&directory, author.now_ms)
                 .account_id(&author.user),
             address: &author.address,
-            is_person: author.standing == AuthorType::Person && directory.user(&author.user).is_some(),
+            is_person: author.author_type == AuthorType::Person && directory.user(&author.user).is_some(),
             since: 0,
             now_ms: author.now_ms,
         };
@@ -358,7 +359,7 @@ impl Reader {
         if shown.proposal.schedule.is_some() && !shown.is_approved {
             let (given, needed) = (shown.given, shown.needed);
             warnings.push(format!(
-                "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it has all by then"
+                "the proposal has {given} of {needed} required approvals, and is published at the scheduled time only if it is fully approved by then"
             ));
         }
         Ok(warnings)
@@ -381,7 +382,7 @@ impl Reader {
             let since = self
                 .tables
                 .get(rows::CREDENTIAL_INDEXES, name.as_bytes())?
-                .map(rows::read_credential_index);
+                .map(rows::read_credential_change_index);
             missing -= u32::from(
                 since.is_none_or(|since| since <= proposal.id) || proposal.approvals.contains(name),
             );
@@ -391,13 +392,13 @@ impl Reader {
 
     /// Makes the approval rules and the proposal index visible to readers.
     pub(in crate::state) fn set_rules_and_proposals(&self, rules: &Rules, proposals: &ProposalIndex) {
-        self.ledger.store(Arc::new(proposals.clone()));
+        self.proposal_index.store(Arc::new(proposals.clone()));
         self.rules.store(Arc::new(rules.clone()));
     }
 
     /// Authors and times of all proposals, from memory.
     pub fn proposal_index(&self) -> Arc<ProposalIndex> {
-        self.ledger.load_full()
+        self.proposal_index.load_full()
     }
 
     /// Returns the next scheduled publish time, as Unix time in milliseconds; `None` if no proposal is scheduled.
@@ -419,8 +420,8 @@ impl Reader {
     }
 }
 
-/// Returns the publish in a step; `None` for a removal.
-fn step_publish_request(step: &Step) -> Option<&Publish> {
+/// Returns the publish request of a batch step; `None` for a removal.
+fn publish_request_of_step(step: &Step) -> Option<&Publish> {
     match &step.change {
         StepChange::Publish(publish) => Some(publish),
         StepChange::Remove(_) => None,

@@ -2,14 +2,14 @@
 
 use std::ops::ControlFlow;
 
-use super::{ReadError, Reader, history_error, stored_rows};
+use super::{ReadError, Reader, history_error, read_history_rows};
 use crate::config::ConfigHistoryRow;
 use crate::config::batch::{self, BatchStepError, Step, StepPrecondition, StoredConfigVersions};
 use crate::model::{ConfigKey, NamespaceId};
 use crate::state::apply::allocate_ids;
 use crate::state::command::Command;
 use crate::state::outcome::Outcome;
-use crate::state::rows;
+use crate::state::row_codec;
 
 impl Reader {
     /// Calls `found` with the history rows of all configs, including deleted ones, in one namespace or in all. The rows
@@ -24,15 +24,14 @@ impl Reader {
         mut found: impl FnMut(ConfigHistoryRow) -> ControlFlow<()>,
     ) -> Result<(), ReadError> {
         let tables = self.tables()?;
-        for head in tables.scan(rows::HISTORY_HEADS, &[]) {
+        for head in tables.scan(row_codec::HISTORY_RANGES, &[]) {
             let (key, head) = head?;
-            let key =
-                ConfigKey::from_bytes(&key).ok_or_else(|| history_error("a key is malformed".into()))?;
+            let key = ConfigKey::from_bytes(&key).ok_or_else(|| history_error("malformed row key".into()))?;
             if namespace.is_some_and(|namespace| namespace.as_str() != key.namespace()) {
                 continue;
             }
-            let head = rows::read_history_head(head)?;
-            for stored in stored_rows(&tables, &key, (head.oldest..head.next).rev()) {
+            let head = row_codec::read_history_row_range(head)?;
+            for stored in read_history_rows(&tables, &key, (head.oldest..head.next).rev()) {
                 if found(stored?.1.row).is_break() {
                     break;
                 }
@@ -56,10 +55,10 @@ impl Reader {
         };
         match command {
             Command::ConfigPut(publish) => {
-                let step = Step::publish((**publish).clone(), StepPrecondition::Anything);
+                let step = Step::publish((**publish).clone(), StepPrecondition::Any);
                 decide(&[step]).map(|(_, reason)| match reason {
                     BatchStepError::Gray(error) => Outcome::GrayRefused(error),
-                    BatchStepError::Unexpected => Outcome::CasMismatch,
+                    BatchStepError::PreconditionFailed => Outcome::CasMismatch,
                 })
             }
             Command::ConfigBatch(steps) => decide(steps).map(|(position, reason)| Outcome::BatchRefused {

@@ -36,7 +36,7 @@ fn run_as_user(node: &mut Node, log: &mut Log, user: &str, now_ms: i64, command:
         ..Author::default()
     };
     let payload = command.encode_with_author(Some(&author), log.session, log.low_watermark);
-    let entry = log.entry(EntryKind::Command, payload);
+    let entry = log.append_entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
@@ -50,7 +50,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     let _put = run_command(&mut node, &mut log, publish_command("a", "2", 2));
     let removal = Removal {
         key: key("a"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(3),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -64,7 +64,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     assert_eq!(done, Outcome::NamespaceDone);
     let again = run_as_user(&mut node, &mut log, "ann", 5, &create);
     assert!(matches!(again, Outcome::NamespaceRefused(_)), "{again:?}");
-    let begin = DirectoryEdit::Begin {
+    let begin = DirectoryEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$secret"),
     };
@@ -96,7 +96,7 @@ fn changes_are_audited_from_required_level_and_trimmed_by_age() {
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 1, more: false });
     assert_eq!(trim(9), Outcome::HistoryTrimmed { rows: 0, more: false });
     assert_eq!(audit_rows(&node).len(), 2);
-    assert_eq!(node.reader().oldest_audit_ms().expect("reads"), Some(4));
+    assert_eq!(node.reader().oldest_audit_time_ms().expect("reads"), Some(4));
 }
 
 #[test]
@@ -133,9 +133,9 @@ fn instance_audit_row_describes_change() {
     assert_eq!(target(2, enable(false, None)), "");
 }
 
-/// Only the state knows the targets of these commands.
+/// These commands do not contain their audit targets, which must be looked up in the state.
 #[test]
-fn rows_name_webhooks_and_synced_registry() {
+fn audit_rows_identify_webhook_and_remote_registry() {
     let (mut node, mut log) = Node::with_session();
     let _raised = run_command(&mut node, &mut log, Command::RaiseFeatureLevel(3));
     let set = |value: &str| {
@@ -154,7 +154,7 @@ fn rows_name_webhooks_and_synced_registry() {
         set(r#"{"name":"Chat","url":"http://10.0.0.2/token"}"#),
         set(""),
         follow(FollowEdit::Begin(task)),
-        follow(FollowEdit::Turn(SyncPhase::Paused)),
+        follow(FollowEdit::SetPhase(SyncPhase::Paused)),
     ];
     for (at_ms, command) in (1..).zip(&commands) {
         let _done = run_as_user(&mut node, &mut log, "ann", at_ms, command);

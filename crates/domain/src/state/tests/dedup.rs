@@ -49,7 +49,7 @@ fn repeated_operation_returns_outcome_without_reapplying() {
         first
     );
     assert_eq!(content(&node), b"two");
-    // The same applies after a restart.
+    // The operation is still deduplicated after a restart.
     let mut node = node.restart(&log);
     assert_eq!(
         apply(
@@ -77,7 +77,7 @@ fn restarted_node_is_not_deduplicated_against_previous_run() {
     );
     assert!(matches!(before, Outcome::ConfigInserted(_)));
     let mut node = node.restart(&log);
-    // Operations of a session that is not open are not applied.
+    // Operations of a deduplication session that is not open are not applied.
     assert_eq!(
         apply(
             &mut node,
@@ -118,7 +118,7 @@ fn late_operations_of_closed_session_are_never_applied() {
         ),
         Outcome::Unknown
     );
-    // A late or repeated open changes nothing either: the old session stays closed, the new one open.
+    // A late or repeated `OpenSession` changes nothing: the old session stays closed, the new one open.
     assert_eq!(
         apply(
             &mut node,
@@ -221,7 +221,7 @@ fn operation_below_watermark_is_skipped_with_unknown_outcome() {
 #[test]
 fn member_removal_closes_session_permanently() {
     let (mut node, mut log) = Node::with_session();
-    let configure = |log: &mut Log, ids: &[u64]| log.entry(EntryKind::Configuration, members(ids).encode());
+    let configure = |log: &mut Log, ids: &[u64]| log.append_entry(EntryKind::Configuration, members(ids).encode());
     let entries = [
         configure(&mut log, &[1, 2]),
         operation_entry(&mut log, 2, 1, 1, Command::OpenSession),
@@ -236,8 +236,8 @@ fn member_removal_closes_session_permanently() {
     assert_eq!(outcomes[0], Outcome::SessionOpened);
     assert_eq!(outcomes[2..], [Outcome::Unknown; 3]);
     assert_eq!(content(&node), b"mine");
-    // After the node was added again, it opens a session with a higher start counter (`boot`). The closed session stays
-    // closed.
+    // After the node was added again, it opens a deduplication session with a higher start counter (`boot`).
+    // The closed session stays closed.
     let mut node = node.restart(&log);
     let entries = [
         configure(&mut log, &[1, 2]),

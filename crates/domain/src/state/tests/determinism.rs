@@ -9,7 +9,7 @@ use super::support::{Node, Random};
 use super::workload;
 use crate::access::VisibilityFilter;
 use crate::model::ConfigKey;
-use crate::state::{AppliedCommand, Event, heads, rows};
+use crate::state::{AppliedCommand, Event, history_ranges, row_codec};
 
 const SEEDS: u64 = 12;
 const ENTRY_COUNT: usize = 400;
@@ -62,24 +62,24 @@ fn tables_and_outcomes_are_independent_of_batching() {
     }
 }
 
-/// The history heads in memory equal those in the tables after any sequence of changes, and a key without a history
-/// never gets a head.
+/// The history row ranges in memory equal those in the tables after any sequence of changes, and a key
+/// without a history never gets a range.
 #[test]
-fn cached_heads_match_tables() {
+fn cached_history_ranges_match_tables() {
     let mut orphans_seen = 0;
     for seed in 0..SEEDS {
         let (node, _, _) = apply_in_random_ranges(seed, seed, 9, (seed % 3 == 0).then_some(5));
         let rows = node.rows();
         let of_table = |table: Table| rows.iter().filter(move |((number, _), _)| *number == table.0);
-        let mut heads: HashMap<_, _> = of_table(rows::HISTORY_HEADS)
-            .map(|((_, key), row)| (key, rows::read_history_head(row.clone()).expect("a head")))
+        let mut heads: HashMap<_, _> = of_table(row_codec::HISTORY_RANGES)
+            .map(|((_, key), row)| (key, row_codec::read_history_row_range(row.clone()).expect("a head")))
             .collect();
-        for ((_, key), _) in of_table(rows::CONFIGS) {
+        for ((_, key), _) in of_table(row_codec::CONFIGS) {
             let key_of_config = ConfigKey::from_bytes(key).expect("a key");
             let entry = node.reader().get(&key_of_config).expect("is shown");
             let head = heads.remove(key).unwrap_or_default();
             assert_eq!(
-                heads::unpack(entry.history),
+                history_ranges::unpack(entry.history),
                 Some(head),
                 "{key_of_config}, seed {seed}"
             );
@@ -95,7 +95,7 @@ fn cached_heads_match_tables() {
 }
 
 #[test]
-fn restart_after_any_range_preserves_state() {
+fn restart_after_any_apply_batch_preserves_state() {
     for seed in 0..3 {
         let (one, applied, events) = apply_in_random_ranges(seed, seed, 20, None);
         let (other, other_applied, other_events) = apply_in_random_ranges(seed, seed, 20, Some(4));
@@ -106,10 +106,10 @@ fn restart_after_any_range_preserves_state() {
         let query = crate::config::Query::all(crate::model::NamespaceId::new("dev"));
         let page = crate::model::PageRequest::new(1, 1_000).expect("a page");
         assert_eq!(
-            one.reader().search(&query, &VisibilityFilter::everything(), page),
+            one.reader().search(&query, &VisibilityFilter::allow_all(), page),
             other
                 .reader()
-                .search(&query, &VisibilityFilter::everything(), page)
+                .search(&query, &VisibilityFilter::allow_all(), page)
         );
         assert_eq!(one.reader().namespaces(), other.reader().namespaces());
     }

@@ -53,13 +53,13 @@ fn rows_store_previous_content_and_outlive_config() {
     let _inserted = run_command(&mut node, &mut log, put_with_history_limit("one", 1, 100));
     let _updated = run_command(&mut node, &mut log, put_with_history_limit("two", 2, 100));
     let beta = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(3))
     };
     let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
     let removal = Removal {
         key: key("d"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(4),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -83,7 +83,7 @@ fn rows_store_previous_content_and_outlive_config() {
         .expect("reads")
         .items
         .remove(1);
-    assert_eq!(gray.variant, VersionSelector::beta("10.0.0.1"));
+    assert_eq!(gray.version, VersionSelector::beta("10.0.0.1"));
     assert_eq!(
         node.reader().history_row(&key("d"), gray.id).expect("reads"),
         Some(gray.clone())
@@ -123,7 +123,7 @@ fn insert_row_resolves_content_without_storing_it() {
     assert_eq!(stored.values().filter(holds).count(), 1);
     insert_shows(&node, &inserted);
     let beta = Publish {
-        variant: VersionSelector::beta("10.0.0.1"),
+        version: VersionSelector::beta("10.0.0.1"),
         ..Publish::new(key("d"), "gray", authorship(2))
     };
     let _gray = run_command(&mut node, &mut log, Command::ConfigPut(Box::new(beta)));
@@ -132,7 +132,7 @@ fn insert_row_resolves_content_without_storing_it() {
     insert_shows(&node, &inserted);
     let removal = Removal {
         key: key("d"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(4),
     };
     let _removed = run_command(&mut node, &mut log, Command::ConfigRemove(removal));
@@ -152,7 +152,7 @@ fn each_config_keeps_its_newest_rows() {
         );
     }
     assert_eq!(history_contents(&node), ["18", "17", "16", "15", "14"]);
-    // A lower limit takes effect with the next publish; a limit of 0 keeps no rows.
+    // A lower limit takes effect with the next publish; a limit of 0 keeps no history rows.
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("20", 20, 2));
     assert_eq!(history_contents(&node), ["19", "18"]);
     let _outcome = run_command(&mut node, &mut log, put_with_history_limit("21", 21, 0));
@@ -200,7 +200,7 @@ fn rows_expire_by_day_in_bounded_steps() {
             other => panic!("{other:?}"),
         }
     }
-    // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose rows are kept.
+    // The trim removes days 0 to 2 of both configs. The cutoff is within day 3, whose history rows are kept.
     assert_eq!(trimmed, 6);
     assert_eq!(history_contents(&node), ["4", "3", "2"]);
     assert!(
@@ -233,15 +233,15 @@ fn rows_expire_by_day_in_bounded_steps() {
 fn history_trim_includes_entries_from_same_apply_batch() {
     let (mut node, mut log) = Node::with_session();
     let entries = [
-        log.command(put_with_history_limit("one", 1, 100)),
-        log.command(put_with_history_limit("two", 2, 100)),
-        log.command(Command::TrimHistory {
+        log.append_command(put_with_history_limit("one", 1, 100)),
+        log.append_command(put_with_history_limit("two", 2, 100)),
+        log.append_command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
             retained: None,
         }),
-        log.command(put_with_history_limit("three", 3, 100)),
-        log.command(Command::TrimHistory {
+        log.append_command(put_with_history_limit("three", 3, 100)),
+        log.append_command(Command::TrimHistory {
             before_ms: 2 * DAY_MS,
             rows_max: 1_000,
             retained: None,
@@ -272,8 +272,8 @@ fn new_config_imports_history_from_another_registry() {
     };
     let import = |content: &str, now_ms| {
         Command::ConfigPut(Box::new(Publish {
-            // The source registry is missing a change between these two.
-            earlier: vec![
+            // The source registry is missing a change between these two imported rows.
+            imported_history: vec![
                 earlier(Operation::Insert, "one", 5, "ann"),
                 earlier(Operation::Update, "two", 6, "bob"),
             ],
@@ -307,7 +307,7 @@ fn new_config_imports_history_from_another_registry() {
         (oldest[0].at_ms, &*oldest[0].user, &*oldest[0].ip),
         (5, "ann", "10.0.0.7")
     );
-    // The age of the rows counts from the import, not from the original changes.
+    // The age of the history rows counts from the import, not from the original changes.
     let _trimmed = trim_history(&mut node, &mut log, 40 * DAY_MS, 100);
     assert_eq!(found(&node).len(), 4);
     let _trimmed = trim_history(&mut node, &mut log, 41 * DAY_MS, 100);
@@ -329,27 +329,27 @@ fn history_trim_finds_rows_written_behind_cursor() {
 }
 
 #[test]
-fn oldest_history_selects_only_requested_size() {
+fn history_trim_estimate_covers_only_requested_bytes() {
     let (mut node, mut log) = Node::with_session();
-    let mut dice = super::support::Random(7);
+    let mut rng = super::support::Random(7);
     for day in 0..6 {
-        let text: String = (0..5_000).map(|_| format!("{:016x}", dice.next())).collect();
+        let text: String = (0..5_000).map(|_| format!("{:016x}", rng.next())).collect();
         let _outcome = run_command(&mut node, &mut log, publish_command("d", &text, day * DAY_MS));
     }
     node.state().sync().expect("synced");
     // The first row has no content of its own, and each later one has 80,000 bytes.
     let oldest = node
         .reader()
-        .oldest_history(100_000)
+        .estimate_history_trim(100_000)
         .expect("reads")
         .expect("enough");
     assert_eq!((oldest.rows, oldest.before_ms), (3, 3 * DAY_MS));
-    assert_eq!(node.reader().oldest_history(450_000).expect("reads"), None);
+    assert_eq!(node.reader().estimate_history_trim(450_000).expect("reads"), None);
 }
 
 #[test]
 fn discarded_rows_are_skipped_and_do_not_block_trim() {
-    use crate::state::rows;
+    use crate::state::row_codec;
     let (mut node, mut log) = Node::with_session();
     for day in 0..5 {
         let _outcome = run_command(
@@ -368,9 +368,9 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
         .collect();
     let mut batch = node.state().tables().batch();
     for sequence in [1, 2] {
-        batch.delete(rows::HISTORY, &rows::history_key(&key("d"), sequence));
+        batch.delete(row_codec::HISTORY, &row_codec::history_key(&key("d"), sequence));
     }
-    let entry = log.entry(raft::EntryKind::Noop, Bytes::new());
+    let entry = log.append_entry(raft::EntryKind::Noop, Bytes::new());
     batch
         .commit(raft::LogBase {
             id: entry.id,
@@ -379,7 +379,7 @@ fn discarded_rows_are_skipped_and_do_not_block_trim() {
         .expect("committed");
     node.state_mut().reload().expect("loads");
 
-    // The content of the first row was in the second.
+    // The content of the first row was stored in the discarded second row.
     let left = node.reader().history(&key("d"), page(1, 9)).expect("reads").items;
     assert_eq!(
         left.iter().map(|row| &row.content[..]).collect::<Vec<_>>(),

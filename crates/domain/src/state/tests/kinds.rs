@@ -1,4 +1,5 @@
-//! Tests of behavior driven by the catalog of kinds: conditional document writes, audit rows, and a full disk.
+//! Tests of behavior driven by the catalog of object kinds: conditional document writes, audit rows, and a
+//! full disk.
 
 use super::run_command;
 use super::support::{Log, Node, publish_command};
@@ -61,14 +62,14 @@ fn document_write_requires_expected_md5() {
 }
 
 #[test]
-fn level_3_documents_are_unconditional_and_keep_rows() {
+fn level_3_settings_writes_skip_cas_and_never_delete_rows() {
     let (mut node, mut log) = node_at_feature_level(3);
-    let refused = run_command(
+    let rejected = run_command(
         &mut node,
         &mut log,
         write_document_command("syntax:dev", WARN_MODE_JSON, Some("")),
     );
-    assert_eq!(refused, Outcome::Refused(InvalidCommand::FeatureLevel));
+    assert_eq!(rejected, Outcome::Refused(InvalidCommand::FeatureLevel));
     for (value, after) in [(WARN_MODE_JSON, Some(Mode::Warn)), ("", None)] {
         assert_eq!(
             run_command(
@@ -102,7 +103,7 @@ fn noop_publish_is_not_audited_since_level_4() {
         ]
         .map(|command| {
             let _published = run_command(&mut node, &mut log, command);
-            node.reader().audit_rows_from_number(0, 0).expect("reads").next
+            node.reader().audit_rows_from_id(0, 0).expect("reads").next
         });
         assert_eq!(rows, expected, "level {level}");
     }
@@ -118,13 +119,13 @@ fn access_can_be_revoked_while_disk_is_full() {
     };
     let revoke = Command::Access(Box::new(DirectoryEdit::RevokeToken("job".into())));
     for accepted in [lock(true), revoke, write_document_command("webhook:1", "", None)] {
-        assert!(accepted.frees_space(), "{accepted:?}");
+        assert!(accepted.is_allowed_on_full_disk(), "{accepted:?}");
     }
-    for refused in [
+    for rejected in [
         lock(false),
         write_document_command("webhook:1", "{}", None),
         write_document_command("masters", "", None),
     ] {
-        assert!(!refused.frees_space(), "{refused:?}");
+        assert!(!rejected.is_allowed_on_full_disk(), "{rejected:?}");
     }
 }

@@ -1,6 +1,6 @@
-//! Limits on which the results of commands depend. All nodes, including those of older versions, must use the same
-//! values, so they are part of the log format. A value below may only change with a new feature level, and entries of
-//! the old level must keep the old limit.
+//! Limits on which the results of commands depend. All nodes, including those of older versions, must use the
+//! same values, so they are part of the Raft log format. A value below may only change with a new feature
+//! level, and entries of the old level must keep the old limit.
 
 use bytes::Bytes;
 
@@ -12,7 +12,7 @@ use crate::namespace::NAMESPACES_MAX;
 use crate::naming::{MetadataPatch, OverridePatch, ServiceRejection};
 use crate::state::apply::{DAY_MS, POSITION_BITS};
 use crate::state::{
-    AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_SURPLUS_MAX, InvalidCommand, KEY_BYTES_MAX,
+    AUDIT_ROWS_MAX, Command, FEATURE_LEVEL_MIN, HISTORY_TRIM_PER_PUBLISH_MAX, InvalidCommand, KEY_BYTES_MAX,
     NAMING_BATCH_MAX, NAMING_SWITCH_BYTES_MAX, NamingCommand, OVERRIDE_METADATA_BYTES_MAX, Outcome,
     REMOVE_BATCH_MAX, SESSION_WINDOW, TRIM_ROWS_MAX, dedup,
 };
@@ -30,7 +30,11 @@ fn level_1_limits_are_unchanged() {
         ("namespaces", NAMESPACES_MAX as u64, 10_000),
         ("configs of a batch", REMOVE_BATCH_MAX as u64, 4_096),
         ("rows of a trim", u64::from(TRIM_ROWS_MAX), 1_000),
-        ("surplus rows that a publish removes", HISTORY_SURPLUS_MAX, 64),
+        (
+            "surplus rows that a publish removes",
+            HISTORY_TRIM_PER_PUBLISH_MAX,
+            64,
+        ),
         ("milliseconds of a day of history", DAY_MS as u64, 86_400_000),
         ("bits of an id below the index", u64::from(POSITION_BITS), 12),
         ("instances of a batch", NAMING_BATCH_MAX as u64, 1_024),
@@ -59,7 +63,7 @@ fn level_1_limits_are_unchanged() {
 fn commands_succeed_at_limit_and_are_rejected_beyond() {
     let (mut node, mut log) = Node::with_session();
     for (number, (command, expected)) in boundary_cases().into_iter().enumerate() {
-        let done = node.state_mut().apply(&[log.command(command)]).expect("applies");
+        let done = node.state_mut().apply(&[log.append_command(command)]).expect("applies");
         let outcome = done.applied[0].outcome;
         let is_stored = matches!(outcome, Outcome::ConfigInserted(_) | Outcome::ConfigUpdated(_));
         match expected {
@@ -81,7 +85,7 @@ fn commands_succeed_at_limit_and_are_rejected_beyond() {
 pub(super) enum ExpectedOutcome {
     /// The config is published.
     Stored,
-    /// Exactly this outcome.
+    /// The command must have exactly this outcome.
     Is(Outcome),
 }
 
@@ -96,7 +100,8 @@ pub(super) fn boundary_cases() -> Vec<(Command, ExpectedOutcome)> {
     commands
 }
 
-/// A day with more rows than one command removes, and a config whose history limit was lowered.
+/// Boundary cases for history trimming: more rows on one day than a command removes, and a lowered history
+/// limit.
 fn history_cases() -> Vec<(Command, ExpectedOutcome)> {
     let publish = |data_id: &str, number: u32, history_max: u32| {
         let authorship = Authorship {
@@ -126,7 +131,7 @@ fn gray_version_cases() -> Vec<(Command, ExpectedOutcome)> {
     let variant = |data_id: &str, name: &str, rule: GrayRule| {
         let name = name.into();
         Command::ConfigPut(Box::new(Publish {
-            variant: VersionSelector::Gray { name, rule },
+            version: VersionSelector::Gray { name, rule },
             ..Publish::new(key(data_id), "gray", authorship(1))
         }))
     };

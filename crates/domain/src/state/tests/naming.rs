@@ -10,7 +10,7 @@ use super::{run_command, workload};
 use crate::model::{Endpoint, NamespaceId, ServiceKey};
 use crate::naming::{
     ClusterMetadata, Filter, Instance, InstanceOverride, Metadata, MetadataPatch, Origin, OverridePatch,
-    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, StampClock, StoredInstance, View,
+    Registry, ReplicatedNamingValue, ServiceMetadata, ServiceRejection, TimestampClock, StoredInstance, View,
 };
 use crate::state::reader::OverrideInfo;
 use crate::state::{
@@ -54,7 +54,7 @@ fn random_settings(random: &mut Random) -> ServiceMetadata {
     }
 }
 
-fn random_persistent(random: &mut Random) -> StoredInstance {
+fn random_persistent_instance(random: &mut Random) -> StoredInstance {
     StoredInstance {
         instance: Arc::new(Instance {
             weight: *random.pick(&[0.0, 1.0, 2.5]),
@@ -70,7 +70,7 @@ fn random_patch(random: &mut Random) -> OverridePatch {
         weight: random.one_in_n_chance(2).then_some(7.0),
         enabled: random.one_in_n_chance(2).then_some(false),
         until_ms: None,
-        over_ms: None,
+        if_expired_by_ms: None,
         metadata: match random.random_index(4) {
             0 => MetadataPatch::Keep,
             1 => MetadataPatch::Set(random_metadata(random)),
@@ -84,12 +84,13 @@ fn random_patch(random: &mut Random) -> OverridePatch {
 fn with_random_expiry(mut command: Command, random: &mut Random) -> Command {
     if let Command::Naming(NamingCommand::OverridePut { patch, .. }) = &mut command {
         patch.until_ms = random.one_in_n_chance(3).then(|| random.random_index(9) as i64);
-        patch.over_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
+        patch.if_expired_by_ms = random.one_in_n_chance(4).then(|| random.random_index(9) as i64);
     }
-    if let Command::Naming(NamingCommand::ServiceCreate { set, .. } | NamingCommand::ServicePut { set, .. }) =
-        &mut command
+    if let Command::Naming(
+        NamingCommand::ServiceCreate { settings, .. } | NamingCommand::ServicePut { settings, .. },
+    ) = &mut command
     {
-        set.awaits_instances = random.one_in_n_chance(3);
+        settings.awaits_instances = random.one_in_n_chance(3);
     }
     command
 }
@@ -101,7 +102,7 @@ pub(super) fn random_naming_command(random: &mut Random, index: Index) -> Comman
         0..=3 => Command::Naming(NamingCommand::InstancePut {
             service: random_service(random),
             endpoint: random_endpoint(random),
-            persistent: random_persistent(random),
+            persistent: random_persistent_instance(random),
         }),
         4..=5 => Command::Naming(NamingCommand::InstanceRemove {
             service: random_service(random),
@@ -120,17 +121,17 @@ pub(super) fn random_naming_command(random: &mut Random, index: Index) -> Comman
         )),
         7 => Command::Naming(NamingCommand::ServiceCreate {
             service: random_service(random),
-            set: random_settings(random),
+            settings: random_settings(random),
         }),
         8 => Command::Naming(NamingCommand::ServicePut {
             service: random_service(random),
-            set: random_settings(random),
+            settings: random_settings(random),
         }),
         9 => Command::Naming(NamingCommand::ServiceRemove(random_service(random))),
         10 => Command::Naming(NamingCommand::ClusterPut {
             service: random_service(random),
             cluster: random.pick_word(&["c1", "c2"]).into(),
-            set: ClusterMetadata {
+            settings: ClusterMetadata {
                 check_port: random.random_index(3) as u16,
                 use_instance_port: random.one_in_n_chance(2),
                 checker: "{}".into(),
@@ -217,13 +218,19 @@ impl Model {
                 }
                 return Outcome::NamingChanged(changed);
             }
-            Command::Naming(NamingCommand::ServiceCreate { service, set }) => {
+            Command::Naming(NamingCommand::ServiceCreate {
+                service,
+                settings: set,
+            }) => {
                 if self.services.contains_key(&service) || self.has_instances(&service) {
                     return Outcome::NamingRefused(ServiceRejection::Exists);
                 }
                 self.services.insert(service, (set, index));
             }
-            Command::Naming(NamingCommand::ServicePut { service, mut set }) => {
+            Command::Naming(NamingCommand::ServicePut {
+                service,
+                settings: mut set,
+            }) => {
                 if let Some((before, _)) = self.services.get(&service) {
                     set.ephemeral = before.ephemeral;
                     set.awaits_instances |= before.awaits_instances;
@@ -244,7 +251,7 @@ impl Model {
             Command::Naming(NamingCommand::ClusterPut {
                 service,
                 cluster,
-                set,
+                settings: set,
                 ephemeral,
             }) => {
                 if !self.services.contains_key(&service) && !self.accepts_kind(&service, ephemeral) {
@@ -267,7 +274,7 @@ impl Model {
                     let place = (service.clone(), endpoint);
                     let known = self.overrides.get(&place).and_then(|(set, _)| set.until_ms);
                     if patch
-                        .over_ms
+                        .if_expired_by_ms
                         .is_some_and(|now_ms| known.is_none_or(|until_ms| until_ms > now_ms))
                     {
                         continue;
@@ -321,28 +328,28 @@ impl Model {
         for (service, (set, _)) in &self.services {
             rows.push(ReplicatedNamingValue::Service {
                 service: service.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, cluster), set) in &self.clusters {
             rows.push(ReplicatedNamingValue::Cluster {
                 service: service.clone(),
                 cluster: cluster.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, endpoint), (set, _)) in &self.overrides {
             rows.push(ReplicatedNamingValue::Override {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         for ((service, endpoint), set) in &self.instances {
             rows.push(ReplicatedNamingValue::Instance {
                 service: service.clone(),
                 endpoint: endpoint.clone(),
-                set: Some(set.clone()),
+                value: Some(set.clone()),
             });
         }
         rows
@@ -357,13 +364,13 @@ fn rows(node: &Node) -> Vec<ReplicatedNamingValue> {
 }
 
 fn registry() -> Registry {
-    Registry::new(Origin { node: 1, boot: 1 }, StampClock::new(1_000, 0))
+    Registry::new(Origin { node: 1, boot: 1 }, TimestampClock::new(1_000, 0))
 }
 
 fn apply_events(registry: &mut Registry, events: &[Event]) {
     for event in events {
         if let Event::NamingChanged { change, .. } = event {
-            registry.apply_replicated(0, change);
+            registry.apply_replicated_value(0, change);
         }
     }
 }
@@ -395,7 +402,7 @@ fn random_commands_match_model_and_registry() {
     for seed in 200..212 {
         let (mut node, mut log) = Node::with_session();
         let (mut model, mut random) = (Model::default(), Random(seed));
-        let raised = log.command(Command::RaiseFeatureLevel(4));
+        let raised = log.append_command(Command::RaiseFeatureLevel(4));
         node.state_mut().apply(&[raised]).map(drop).expect("applies");
         let mut following = registry();
         for round in 0..30 {
@@ -403,7 +410,7 @@ fn random_commands_match_model_and_registry() {
             for _ in 0..1 + random.random_index(20) {
                 let command = random_naming_command(&mut random, log.last_index());
                 let command = with_random_expiry(command, &mut random);
-                let entry = log.command(command.clone());
+                let entry = log.append_command(command.clone());
                 expected.push(model.apply(command, entry.index()));
                 entries.push(entry);
             }
@@ -414,7 +421,7 @@ fn random_commands_match_model_and_registry() {
             assert_lookups_match_model(&node, &model, seed);
             apply_events(&mut following, &done.events);
             let mut loaded = registry();
-            loaded.replace_replicated(0, rows(&node));
+            loaded.replace_replicated_values(0, rows(&node));
             assert_eq!(
                 client_views(&following),
                 client_views(&loaded),
@@ -427,8 +434,8 @@ fn random_commands_match_model_and_registry() {
         let mut older = registry();
         let (mut other, mut other_log) = Node::with_session();
         workload::apply_random_commands(&mut other, &mut other_log, seed, 100);
-        older.replace_replicated(0, rows(&other));
-        older.replace_replicated(1, rows(&node));
+        older.replace_replicated_values(0, rows(&other));
+        older.replace_replicated_values(1, rows(&node));
         assert_eq!(client_views(&older), client_views(&following), "seed {seed}");
     }
 }
@@ -482,27 +489,27 @@ fn events_are_emitted_once_per_change_in_log_order() {
         })
     };
     let entries = [
-        log.command(put(true)),
-        log.command(put(true)),
-        log.command(Command::Naming(NamingCommand::Health(vec![
+        log.append_command(put(true)),
+        log.append_command(put(true)),
+        log.append_command(Command::Naming(NamingCommand::Health(vec![
             (service("s"), endpoint_with_port(1), false),
             (service("s"), endpoint_with_port(2), false),
         ]))),
-        log.command(Command::Naming(NamingCommand::InstanceRemove {
+        log.append_command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
             endpoint: endpoint_with_port(1),
         })),
-        log.command(Command::Naming(NamingCommand::InstanceRemove {
+        log.append_command(Command::Naming(NamingCommand::InstanceRemove {
             service: service("s"),
             endpoint: endpoint_with_port(1),
         })),
     ];
     let done = node.state_mut().apply(&entries).expect("applies");
-    let event = |entry: usize, set| Event::NamingChanged {
+    let event = |entry: usize, value| Event::NamingChanged {
         change: ReplicatedNamingValue::Instance {
             service: service("s"),
             endpoint: endpoint_with_port(1),
-            set,
+            value,
         },
         index: entries[entry].index(),
     };
@@ -529,11 +536,11 @@ fn events_are_emitted_once_per_change_in_log_order() {
 }
 
 #[test]
-fn sweep_keeps_concurrently_changed_service() {
+fn settings_cleanup_keeps_concurrently_changed_service() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
-        set: ServiceMetadata::default(),
+        settings: ServiceMetadata::default(),
     });
     assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let (_, looked) = node
@@ -545,7 +552,7 @@ fn sweep_keeps_concurrently_changed_service() {
     let cluster = Command::Naming(NamingCommand::ClusterPut {
         service: service("s"),
         cluster: "c1".into(),
-        set: ClusterMetadata {
+        settings: ClusterMetadata {
             check_port: 80,
             use_instance_port: true,
             checker: "{}".into(),
@@ -607,7 +614,7 @@ fn deleted_namespace_keeps_services() {
     let (mut node, mut log) = Node::with_session();
     let create = Command::Naming(NamingCommand::ServiceCreate {
         service: service("s"),
-        set: ServiceMetadata::default(),
+        settings: ServiceMetadata::default(),
     });
     assert_eq!(run_command(&mut node, &mut log, create), Outcome::NamingDone);
     let wanted = crate::namespace::NamespaceData {
@@ -626,10 +633,10 @@ fn deleted_namespace_keeps_services() {
 /// A row that cannot be decoded is reported to readers, and stops commands that depend on it.
 #[test]
 fn corrupted_row_is_reported_and_stops_apply() {
-    use crate::state::rows::naming as tables;
+    use crate::state::row_codec::naming as tables;
     let (mut node, mut log) = Node::with_session();
     let key = tables::endpoint_key(&service("s"), &endpoint_with_port(1));
-    let noop = log.entry(raft::EntryKind::Noop, bytes::Bytes::new());
+    let noop = log.append_entry(raft::EntryKind::Noop, bytes::Bytes::new());
     let mut batch = node.state().tables().batch();
     batch.put(tables::INSTANCES, &key, &b"\xff\xff"[..]);
     let (id, checksum) = (noop.id, noop.checksum);
@@ -643,7 +650,7 @@ fn corrupted_row_is_reported_and_stops_apply() {
     let read = reader.for_each_naming_item(drop);
     let error = read.expect_err("the row is damaged").to_string();
     assert!(error.contains("naming instances"), "{error}");
-    let put = log.command(Command::Naming(NamingCommand::InstanceRemove {
+    let put = log.append_command(Command::Naming(NamingCommand::InstanceRemove {
         service: service("s"),
         endpoint: endpoint_with_port(1),
     }));

@@ -11,13 +11,14 @@ use crate::model::{Md5, NamespaceId};
 use crate::proposal::{Approvals, EMERGENCY_ROLE, Edit, ProposalError, ProposedRules, Rule, ScheduledTime};
 use crate::state::{Author, AuthorType, Command, FEATURE_LEVEL_MAX, Outcome, ProposalEdit};
 
-/// Users with the role `dev`, which may write everything in the default namespace. `eve` may act in emergencies.
+/// Users with the role `dev`, which may write everything in the default namespace. `eve` may bypass approvals
+/// in an emergency.
 const USERS: [&str; 4] = ["ann", "bob", "cat", "eve"];
 
 pub(super) fn run_as_author(node: &mut Node, log: &mut Log, author: &Author, command: &Command) -> Outcome {
     log.session.counter += 1;
     let payload = command.encode_with_author(Some(author), log.session, log.low_watermark);
-    let entry = log.entry(EntryKind::Command, payload);
+    let entry = log.append_entry(EntryKind::Command, payload);
     node.state_mut().apply(&[entry]).expect("applies").applied[0].outcome
 }
 
@@ -25,7 +26,7 @@ pub(super) fn user_author(name: &str) -> Author {
     Author {
         now_ms: 9,
         user: name.to_owned(),
-        standing: AuthorType::Person,
+        author_type: AuthorType::Person,
         ..Author::default()
     }
 }
@@ -61,7 +62,7 @@ pub(super) fn rules(approvals: u32) -> ProposedRules {
 }
 
 /// A cluster in which changes of the config `a` need one approval.
-pub(super) fn node_with_rule() -> (Node, Log) {
+pub(super) fn node_with_approval_rule() -> (Node, Log) {
     node_with_rule_at_level(FEATURE_LEVEL_MAX)
 }
 
@@ -124,15 +125,15 @@ pub(super) fn current_content(node: &Node) -> String {
     String::from_utf8(entry.content.to_vec()).expect("a text")
 }
 
-/// Returns every command that changes what clients read from `a`, or changes the rule itself.
-fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
-    let gray = |variant| Publish {
-        variant,
+/// Returns every command that changes what clients read from `a`, or changes the approval rule itself.
+fn commands_requiring_approval(node: &Node) -> Vec<(&'static str, Command)> {
+    let gray = |version| Publish {
+        version,
         ..publish("x")
     };
-    let removal = |variant: Option<&str>| Removal {
+    let removal = |version: Option<&str>| Removal {
         key: key("a"),
-        variant: variant.map(str::to_owned),
+        gray_name: version.map(str::to_owned),
         authorship: authorship(1),
     };
     let id: ConfigId = node.reader().get(&key("a")).expect("the config").id;
@@ -158,7 +159,7 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
         ),
         (
             "batch",
-            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Anything)]),
+            Command::ConfigBatch(vec![Step::publish(publish("x"), StepPrecondition::Any)]),
         ),
         (
             "delete the namespace",
@@ -169,8 +170,8 @@ fn protected_commands(node: &Node) -> Vec<(&'static str, Command)> {
 }
 
 #[test]
-fn only_emergency_bypasses_rule() {
-    let (mut node, mut log) = node_with_rule();
+fn only_emergency_change_bypasses_approval_rule() {
+    let (mut node, mut log) = node_with_approval_rule();
     let emergency = |author: Author| Author {
         emergency: "fire".to_owned(),
         ..author
@@ -187,7 +188,7 @@ fn only_emergency_bypasses_rule() {
         program.clone(),
         emergency(program),
     ];
-    for (way, command) in protected_commands(&node) {
+    for (way, command) in commands_requiring_approval(&node) {
         for author in &authors {
             let outcome = run_as_author(&mut node, &mut log, author, &command);
             assert_eq!(outcome, Outcome::ApprovalMissing, "{way} by {author:?}");
@@ -224,7 +225,7 @@ pub(super) fn open_proposal(node: &mut Node, log: &mut Log, author: &str, conten
 
 #[test]
 fn proposal_is_published_once_after_approval_by_another_user() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let id = open_proposal(one, two, "ann", "two");
     let publish = |is_due| Edit::Publish {
@@ -241,7 +242,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("ann"), approve(), vec![]),
-        refused(ProposalError::Own)
+        refused(ProposalError::SelfApproval)
     );
     let program = Author {
         user: "bob".to_owned(),
@@ -249,7 +250,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     };
     assert_eq!(
         run_proposal_edit(one, two, &program, approve(), vec![]),
-        refused(ProposalError::NoPerson)
+        refused(ProposalError::NotLoggedInUser)
     );
     let password = AccessEdit::SetPassword {
         user: "cat".into(),
@@ -259,7 +260,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
     run_access_edit(one, two, password);
     assert_eq!(
         run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
-        refused(ProposalError::TooNew)
+        refused(ProposalError::AccountTooNew)
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
@@ -283,7 +284,7 @@ fn proposal_is_published_once_after_approval_by_another_user() {
 
 #[test]
 fn revision_resets_approvals_and_outdated_proposal_stays_open() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let (first, second) = (
         open_proposal(one, two, "ann", "two"),
@@ -329,7 +330,7 @@ fn revision_resets_approvals_and_outdated_proposal_stays_open() {
 
 #[test]
 fn approver_needs_write_permission_and_preexisting_account() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let unbind = AccessEdit::Unbind {
         role: "dev".into(),
@@ -340,7 +341,7 @@ fn approver_needs_write_permission_and_preexisting_account() {
     let approve = || Edit::Approve { id, revision: id };
     assert_eq!(
         run_proposal_edit(one, two, &user_author("bob"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::NoRight)
+        Outcome::ProposalRefused(ProposalError::NoWritePermission)
     );
     // Ann also has an external account. It gets linked to a user who could approve.
     let link = AccessEdit::Link {
@@ -354,17 +355,17 @@ fn approver_needs_write_permission_and_preexisting_account() {
     run_access_edit(one, two, link);
     assert_eq!(
         run_proposal_edit(one, two, &user_author("cat"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::TooNew)
+        Outcome::ProposalRefused(ProposalError::AccountTooNew)
     );
     assert_eq!(
         run_proposal_edit(one, two, &user_author("nobody"), approve(), vec![]),
-        Outcome::ProposalRefused(ProposalError::NoPerson)
+        Outcome::ProposalRefused(ProposalError::NotLoggedInUser)
     );
 }
 
 #[test]
 fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let id = open_proposal(one, two, "ann", "two");
     let time = Some(ScheduledTime {
@@ -418,13 +419,13 @@ fn scheduled_publish_requires_approvals_and_scheduler_permissions() {
     );
     assert_eq!(current_content(one), "two");
     assert_eq!(one.reader().next_scheduled_time_ms(), None);
-    let refused = run_proposal_edit(one, two, &server, publish(), vec![]);
-    assert_eq!(refused, Outcome::ProposalRefused(ProposalError::Ended));
+    let rejected = run_proposal_edit(one, two, &server, publish(), vec![]);
+    assert_eq!(rejected, Outcome::ProposalRefused(ProposalError::Ended));
 }
 
 #[test]
 fn approved_proposal_relaxes_rule() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     for user in ["ann", "bob"] {
         let role = "ROLE_ADMIN".into();
@@ -481,7 +482,7 @@ pub(super) fn approval_counts(node: &Node, id: u64) -> (u32, u32) {
 
 #[test]
 fn displayed_approvals_match_publish_requirements() {
-    let (mut node, mut log) = node_with_rule();
+    let (mut node, mut log) = node_with_approval_rule();
     let (one, two) = (&mut node, &mut log);
     let publish = |id| Edit::Publish {
         id,

@@ -3,7 +3,7 @@
 use bytes::Bytes;
 
 use super::proposals::{
-    approval_counts, current_content, node_with_rule, node_with_rule_at_level, open_proposal, publish, rules,
+    approval_counts, current_content, node_with_approval_rule, node_with_rule_at_level, open_proposal, publish, rules,
     run_access_edit, run_as_author, run_proposal_edit, user_author,
 };
 use super::run_command;
@@ -123,14 +123,15 @@ fn emergency_author() -> Author {
 }
 
 #[test]
-fn recreated_account_inherits_nothing() {
+fn recreated_account_inherits_no_approvals_or_authorship() {
     for (level, counts) in [(3, (1, 1)), (4, (2, 0))] {
         let mut cluster = Cluster::with_feature_level(level);
         let id = cluster.approved_proposal("ann", publish("two"), None);
         cluster.recreate_user("ann");
         cluster.recreate_user("bob");
         assert_eq!(approval_counts(&cluster.0, id), counts);
-        // The same applies to this proposal once the level is raised.
+        // Once the feature level is raised, a recreated account inherits no rights to this older proposal
+        // either.
         let _raised = run_command(&mut cluster.0, &mut cluster.1, Command::RaiseFeatureLevel(4));
         assert_eq!(approval_counts(&cluster.0, id), (2, 0));
         let reader = cluster.0.reader();
@@ -181,7 +182,7 @@ fn ended_proposal_keeps_contents_until_dropped() {
             cluster
                 .0
                 .reader()
-                .review_contents(&cluster.proposal_view(id).proposal)
+                .contents_for_review(&cluster.proposal_view(id).proposal)
                 .expect("reads")
         };
         assert_eq!(review(&cluster).len(), kept);
@@ -242,7 +243,7 @@ fn author_is_limited_to_50_open_proposals() {
         let ids: Vec<_> = (0..50)
             .map(|_| open_proposal(&mut node, &mut log, "ann", "two"))
             .collect();
-        let step = Step::publish(publish("two"), StepPrecondition::Anything);
+        let step = Step::publish(publish("two"), StepPrecondition::Any);
         let outcome = run_proposal_edit(
             &mut node,
             &mut log,
@@ -303,40 +304,40 @@ fn later_schedule_does_not_publish_withdrawn_content() {
 }
 
 #[test]
-fn external_roles_expire_after_30_days_or_on_departure() {
+fn external_roles_expire_after_30_days_or_on_deactivation() {
     let account = Account {
         source: "ldap".into(),
         id: "7".into(),
         name: "Lin".into(),
     };
-    let login = AccessEdit::CompanyLogin(ExternalLogin {
+    let login = AccessEdit::ExternalLogin(ExternalLogin {
         user: "lin".into(),
-        company: ExternalUser {
+        external: ExternalUser {
             account: account.clone(),
             roles: ["dev".into()].into(),
-            lacks_groups: false,
+            groups_missing: false,
             login_ms: 1,
-            has_left: false,
+            is_deactivated: false,
         },
     });
-    let answer = |login_ms| AccessEdit::CompanyAnswer {
+    let answer = |login_ms| AccessEdit::AccountStatus {
         account: account.clone(),
         login_ms,
     };
     let (mut cluster, at_ms) = (Cluster::with_feature_level(4), EXTERNAL_ROLES_TTL_MS + 100);
-    cluster.run_access_edit(AccessEdit::Begin {
+    cluster.run_access_edit(AccessEdit::CreateFirstAdmin {
         user: "nacos".into(),
         password: PasswordHash::from_stored_hash("$2a$10$first"),
     });
     cluster.run_access_edit(login.clone());
     let id = cluster.approved_proposal("lin", publish("two"), Some(at_ms));
-    let refused = Outcome::ProposalRefused(ProposalError::NotAllowed);
+    let rejected = Outcome::ProposalRefused(ProposalError::NotAllowed);
     assert!(cluster.warnings(id).contains("30 days"));
-    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    assert_eq!(cluster.publish_at_time(id, at_ms), rejected);
     cluster.run_access_edit(answer(Some(100)));
     assert_eq!(cluster.warnings(id), "");
     cluster.run_access_edit(answer(None));
-    assert_eq!(cluster.publish_at_time(id, at_ms), refused);
+    assert_eq!(cluster.publish_at_time(id, at_ms), rejected);
     cluster.run_access_edit(login);
     assert_eq!(cluster.publish_at_time(id, 50), Outcome::ProposalDone(id));
 }
@@ -408,7 +409,7 @@ fn rule_applies_to_named_prompts_at_level_4() {
     let review = cluster
         .0
         .reader()
-        .review_contents(&cluster.proposal_view(ids[0]).proposal)
+        .contents_for_review(&cluster.proposal_view(ids[0]).proposal)
         .expect("reads");
     assert!(
         review[0]
@@ -440,7 +441,7 @@ fn rule_applies_to_named_prompts_at_level_4() {
 
 #[test]
 fn unapprovable_proposal_warning_includes_remedy() {
-    let (node, log) = node_with_rule();
+    let (node, log) = node_with_approval_rule();
     let mut cluster = Cluster(node, log);
     let id = open_proposal(&mut cluster.0, &mut cluster.1, "ann", "two");
     for user in ["bob", "cat", "eve"] {
@@ -457,16 +458,16 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
             steps: steps.to_vec(),
             ..edit.into()
         }))
-        .frees_space()
+        .is_allowed_on_full_disk()
     };
     let removal = Removal {
         key: key("a"),
-        variant: None,
+        gray_name: None,
         authorship: authorship(1),
     };
     let steps = [
-        Step::remove(removal, StepPrecondition::Anything),
-        Step::publish(publish("x"), StepPrecondition::Anything),
+        Step::remove(removal, StepPrecondition::Any),
+        Step::publish(publish("x"), StepPrecondition::Any),
     ];
     assert!(accepts(open_proposal_edit(None), &steps[..1]) && !accepts(open_proposal_edit(None), &steps));
     assert!(accepts(Edit::Withdraw { id: 1 }, &[]) && accepts(Edit::Approve { id: 1, revision: 1 }, &[]));
@@ -481,7 +482,7 @@ fn nearly_full_disk_accepts_closing_and_removal_edits() {
 }
 
 #[test]
-fn cleanup_closes_outdated_and_drops_ended_contents_after_30_days() {
+fn cleanup_closes_outdated_proposals_and_drops_old_content() {
     let mut cluster = Cluster::with_feature_level(4);
     let [published, outdated] =
         ["two", "three"].map(|text| cluster.approved_proposal("ann", publish(text), None));

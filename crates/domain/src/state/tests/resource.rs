@@ -16,7 +16,7 @@ fn prompt(name: &str) -> Key {
     }
 }
 
-/// A change that adds a version to a resource.
+/// A change that adds a version to a prompt or skill.
 fn put_with_new_version(key: &Key, before: &Resource, text: &'static str) -> AiResourceWrite {
     let content = Content {
         bytes: Bytes::from_static(text.as_bytes()),
@@ -83,8 +83,8 @@ fn resources_survive_restart_and_removal_is_complete() {
     let (mut node, mut log) = Node::with_session();
     run_command(&mut node, &mut log, Command::RaiseFeatureLevel(FEATURE_LEVEL_MAX)).as_row();
     for name in ["a", "b"] {
-        let made = put_with_new_version(&prompt(name), &Resource::default(), "one");
-        assert_eq!(put(&mut node, &mut log, made), Outcome::ResourceDone);
+        let created = put_with_new_version(&prompt(name), &Resource::default(), "one");
+        assert_eq!(put(&mut node, &mut log, created), Outcome::ResourceDone);
     }
     let (before, digest) = (stored_resources(&node), node.state().digest);
     let mut node = node.restart(&log);
@@ -98,7 +98,7 @@ fn resources_survive_restart_and_removal_is_complete() {
         resource: None,
         contents: Vec::new(),
     };
-    let entry = log.command(Command::Resource(Box::new(removal)));
+    let entry = log.append_command(Command::Resource(Box::new(removal)));
     let done = node.state_mut().apply(&[entry]).expect("applies");
     assert!(matches!(
         &done.events[..],

@@ -1,4 +1,4 @@
-//! Queue of frames for one link.
+//! Send queue of one bidirectional peer stream (link).
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard};
@@ -39,7 +39,7 @@ impl FrameQueue {
 
     pub(super) fn push(&self, frame: Bytes) -> Result<(), FrameRejected> {
         let mut waiting = self.lock();
-        let bytes = waiting.bytes + weight_bytes(&frame);
+        let bytes = waiting.bytes + frame_memory_bytes(&frame);
         if waiting.closed || bytes > self.bytes_max || frame.len() > LINK_FRAME_BYTES_MAX {
             return Err(FrameRejected);
         }
@@ -62,12 +62,12 @@ impl FrameQueue {
     }
 
     /// Dequeues frames up to a total of `bytes`, or a single larger frame. Returns their size, which counts towards the
-    /// limit until [`FrameQueue::release`] is called.
-    pub(super) fn take(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
+    /// limit until [`FrameQueue::release_capacity`] is called.
+    pub(super) fn take_batch(&self, out: &mut Vec<Bytes>, bytes: usize) -> usize {
         let mut waiting = self.lock();
         let mut taken = 0;
         while let Some(frame) = waiting.frames.front() {
-            let weight = weight_bytes(frame);
+            let weight = frame_memory_bytes(frame);
             if taken > 0 && taken + weight > bytes {
                 break;
             }
@@ -78,12 +78,12 @@ impl FrameQueue {
     }
 
     /// Releases the capacity of dequeued frames after they were written to the connection.
-    pub(super) fn release(&self, taken: usize) {
+    pub(super) fn release_capacity(&self, taken: usize) {
         let mut waiting = self.lock();
         waiting.bytes = waiting.bytes.saturating_sub(taken);
     }
 
-    pub(super) fn bytes(&self) -> usize {
+    pub(super) fn queued_bytes(&self) -> usize {
         self.lock().bytes
     }
 
@@ -95,7 +95,7 @@ impl FrameQueue {
             waiting.bytes = 0;
             std::mem::take(&mut waiting.frames)
         };
-        // Dropped after the lock is released, because there may be many.
+        // The frames are freed after the lock is released, because there may be many of them.
         drop(dropped);
     }
 
@@ -106,7 +106,7 @@ impl FrameQueue {
     }
 }
 
-fn weight_bytes(frame: &Bytes) -> usize {
+fn frame_memory_bytes(frame: &Bytes) -> usize {
     frame.len() + FRAME_OVERHEAD_BYTES
 }
 
@@ -126,17 +126,17 @@ mod tests {
             "an empty frame counts, too"
         );
         let mut taken = Vec::new();
-        let bytes = queue.take(&mut taken, 600);
-        assert_eq!((taken.len(), bytes, queue.bytes()), (1, 500, 1_000));
+        let bytes = queue.take_batch(&mut taken, 600);
+        assert_eq!((taken.len(), bytes, queue.queued_bytes()), (1, 500, 1_000));
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected), "still on its way");
-        queue.release(bytes);
+        queue.release_capacity(bytes);
         assert_eq!(queue.push(frame.clone()), Ok(()));
-        assert_eq!(queue.take(&mut taken, 1), 500, "one alone may be larger");
+        assert_eq!(queue.take_batch(&mut taken, 1), 500, "one alone may be larger");
         queue.close();
         assert_eq!(queue.push(Bytes::new()), Err(FrameRejected));
-        assert_eq!((queue.take(&mut taken, 1_000), queue.bytes()), (0, 0));
-        queue.release(500);
-        assert_eq!(queue.bytes(), 0);
+        assert_eq!((queue.take_batch(&mut taken, 1_000), queue.queued_bytes()), (0, 0));
+        queue.release_capacity(500);
+        assert_eq!(queue.queued_bytes(), 0);
     }
 
     #[test]

@@ -1,4 +1,4 @@
-//! Links opened by this node.
+//! Opens and reopens the bidirectional streams (links) to members with a higher node ID.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -13,24 +13,24 @@ use super::super::limits::{DIAL_TIMEOUT, DISTRO_PING_TIMEOUT, LINK_PING_INTERVAL
 use super::super::peer::Peer;
 use super::super::stream::StreamError;
 use super::LinkKind;
-use super::links::{LinkEndReason, LinkHub};
+use super::manager::{LinkEndReason, LinkManager};
 use crate::clock;
 
 /// Keeps a link to a member open until the member leaves the cluster.
-pub(super) async fn maintain_link(hub: Arc<LinkHub>, peer: Arc<Peer>, kind: LinkKind) {
+pub(super) async fn maintain_link(hub: Arc<LinkManager>, peer: Arc<Peer>, kind: LinkKind) {
     tokio::select! {
         () = redial_loop(&hub, &peer, kind) => {}
-        () = peer.wait_until_left() => {}
+        () = peer.wait_until_removed() => {}
     }
 }
 
-async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
+async fn redial_loop(hub: &LinkManager, peer: &Peer, kind: LinkKind) {
     let mut failures = 0;
     loop {
         let started = clock::now();
         let (mut renewal, mut calls) = (peer.watch_reconnects(), peer.watch_inbound_connections());
-        // Read before the peer can send anything, as `Links::reset` requires.
-        let epoch = hub.epoch(kind);
+        // The reset count (epoch) is read before the peer can send anything, as `Links::reset` requires.
+        let epoch = hub.reset_count(kind);
         match dial(
             &peer.address(),
             peer.credentials(),
@@ -43,8 +43,9 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
             Err(error) => debug!(peer = peer.id().0, ?kind, "failed to open peer link: {error}"),
             Ok(dialled) => run_outbound_link(hub, peer.id(), kind, epoch, dialled, &mut renewal).await,
         }
-        // A link that ended sooner than this counts as a failure. Otherwise a peer that accepts and closes links, for
-        // example because it does not know this member yet, would be dialled in a tight loop.
+        // A link that ended within `DIAL_TIMEOUT` counts as a failure. Otherwise a peer that accepts and
+        // closes links, for example because it does not know this member yet, would be dialled in a tight
+        // loop.
         failures = if clock::now() < started + DIAL_TIMEOUT {
             failures + 1
         } else {
@@ -61,7 +62,7 @@ async fn redial_loop(hub: &LinkHub, peer: &Peer, kind: LinkKind) {
 }
 
 async fn run_outbound_link(
-    hub: &LinkHub,
+    hub: &LinkManager,
     peer: NodeId,
     kind: LinkKind,
     epoch: u64,
@@ -74,7 +75,7 @@ async fn run_outbound_link(
     let pings = connection.ping_pong();
     let link = hub.create_link(kind, peer, epoch);
     let talk = async {
-        // Kept until the end: HTTP/2 closes a connection that has no handles left.
+        // `_send` must stay alive: HTTP/2 closes a connection that has no handles left.
         let (_send, response, mut stream) = match open_stream(send, kind.path()).await {
             Ok(opened) => opened,
             Err(error) => return LinkEndReason::Broken(error.into()),
@@ -85,7 +86,7 @@ async fn run_outbound_link(
             Ok(Err(error)) => return LinkEndReason::Broken(error.into()),
         };
         let end = hub.run_link(&link, &mut response.into_body(), &mut stream).await;
-        stream.send_reset(end.reason());
+        stream.send_reset(end.http2_reset_reason());
         end
     };
     let silence = async {
@@ -100,10 +101,10 @@ async fn run_outbound_link(
         result = &mut connection => {
             LinkEndReason::Broken(result.err().map_or(StreamError::Ended, StreamError::Http))
         }
-        () = silence => LinkEndReason::Broken(StreamError::Silent),
+        () = silence => LinkEndReason::Broken(StreamError::Unresponsive),
         _ = renewal.changed() => LinkEndReason::Closed,
     };
-    hub.record_end(&link, &end);
+    hub.record_link_closed(&link, &end);
 }
 
 /// On a Distro link, the ping response may be queued behind a full window of data.

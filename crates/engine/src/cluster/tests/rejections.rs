@@ -14,19 +14,19 @@ async fn wrong_token_is_rejected_and_both_sides_stay_healthy() {
     let second = TestNode::start(2);
     first
         .transport
-        .set_members(&membership(&[first.member(), second.member()]));
-    let why = first
+        .set_members(&membership(&[first.as_member(), second.as_member()]));
+    let reason = first
         .wait_for_event("a refusal", |event| match event {
-            PeerEvent::RefusedBy(_, why) => Some(why),
-            PeerEvent::Met(_) => panic!("let in"),
+            PeerEvent::RejectedBy(_, reason) => Some(reason),
+            PeerEvent::Connected(_) => panic!("let in"),
             _ => None,
         })
         .await;
-    assert_eq!(why, HandshakeRejection::TokenWrong);
+    assert_eq!(reason, HandshakeRejection::TokenWrong);
     assert_eq!(
         second
-            .door
-            .counts()
+            .peer_server
+            .counters()
             .admitted
             .load(std::sync::atomic::Ordering::Relaxed),
         0
@@ -46,7 +46,7 @@ async fn server_without_token_accepts_only_local_callers() {
     let near = TestNode::start_with_config(unset());
     assert!(connect_as_operator(&near, ClusterToken::unset()).await.is_ok());
     let far = TestNode::start_with_config(TestNodeConfig {
-        is_local: is_never_local,
+        is_local: treat_every_address_as_remote,
         ..unset()
     });
     for token in [ClusterToken::unset(), ClusterToken::new("secret")] {
@@ -59,7 +59,7 @@ async fn server_without_token_accepts_only_local_callers() {
     }
     // Without a token, this node does not connect to another machine either, because it could not authenticate the
     // peer.
-    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(is_never_local);
+    let credentials = operator_credentials(ClusterToken::unset()).with_local_address_check(treat_every_address_as_remote);
     let address = near.address.to_string();
     let error = PeerClient::connect(&address, &credentials, ExpectedPeer::default(), TEST_TIMEOUT)
         .await
@@ -101,14 +101,14 @@ async fn different_node_at_member_address_gets_no_messages() {
     let (first, second) = (TestNode::start(1), TestNode::start(2));
     let wrong_id = Member {
         id: NodeId(3),
-        ..second.member()
+        ..second.as_member()
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), wrong_id]));
-    let why = wait_for_rejection_from_peer(&first, NodeId(3)).await;
+        .set_members(&membership(&[first.as_member(), wrong_id]));
+    let reason = wait_for_rejection_from_peer(&first, NodeId(3)).await;
     assert_eq!(
-        why,
+        reason,
         HandshakeRejection::OtherNode {
             expected: NodeId(3),
             found: NodeId(2)
@@ -116,15 +116,15 @@ async fn different_node_at_member_address_gets_no_messages() {
     );
     let wrong_life = Member {
         incarnation: Incarnation(5),
-        ..second.member()
+        ..second.as_member()
     };
     first
         .transport
-        .set_members(&membership(&[first.member(), wrong_life]));
-    let why = wait_for_rejection_from_peer(&first, NodeId(2)).await;
+        .set_members(&membership(&[first.as_member(), wrong_life]));
+    let reason = wait_for_rejection_from_peer(&first, NodeId(2)).await;
     let expected = Incarnation(5);
     assert_eq!(
-        why,
+        reason,
         HandshakeRejection::OtherIncarnation {
             node: NodeId(2),
             expected,
@@ -136,15 +136,15 @@ async fn different_node_at_member_address_gets_no_messages() {
 /// A member of an existing cluster calls a node with an empty disk, which thereby learns that it is listed there and
 /// must not bootstrap another cluster.
 #[tokio::test]
-async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
+async fn bootstrapping_node_detects_it_is_member_of_existing_cluster() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = None;
     let founder = TestNode::start_with_config(setup);
     member
         .transport
-        .set_members(&membership(&[member.member(), founder.member()]));
-    let (caller, target, why) = wait_for_rejected_caller(&founder).await;
+        .set_members(&membership(&[member.as_member(), founder.as_member()]));
+    let (caller, target, reason) = wait_for_rejected_caller(&founder).await;
     assert_eq!(
         (caller.kind, caller.identity.cluster_id),
         (CallerKind::Member, Some(CLUSTER))
@@ -154,7 +154,7 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
         (Some(NodeId(2)), Some(CLUSTER))
     );
     assert!(matches!(
-        why,
+        reason,
         HandshakeRejection::NotFormed { node: NodeId(2), .. }
     ));
     assert!(matches!(
@@ -164,20 +164,20 @@ async fn bootstrapping_node_learns_of_cluster_that_lists_it() {
 }
 
 #[tokio::test]
-async fn member_learns_of_other_cluster_that_lists_it() {
+async fn node_detects_it_is_listed_as_member_of_another_cluster() {
     let member = TestNode::start(1);
     let mut setup = TestNodeConfig::new(2);
     setup.identity.cluster_id = Some(ClusterId(0xbad));
     let other = TestNode::start_with_config(setup);
     member
         .transport
-        .set_members(&membership(&[member.member(), other.member()]));
-    let (caller, target, why) = wait_for_rejected_caller(&other).await;
+        .set_members(&membership(&[member.as_member(), other.as_member()]));
+    let (caller, target, reason) = wait_for_rejected_caller(&other).await;
     assert_eq!(
         (caller.identity.cluster_id, target.node_id),
         (Some(CLUSTER), Some(NodeId(2)))
     );
-    assert!(matches!(why, HandshakeRejection::OtherCluster { .. }));
+    assert!(matches!(reason, HandshakeRejection::OtherCluster { .. }));
     let expected = HandshakeRejection::OtherCluster {
         ours: Some(CLUSTER),
         theirs: Some(ClusterId(0xbad)),
@@ -194,7 +194,7 @@ async fn non_peer_port_is_reported() {
     let address = listener.local_address().to_string();
     listener.serve_until_shutdown(
         None,
-        std::sync::Arc::new(crate::listener::Unimplemented),
+        std::sync::Arc::new(crate::listener::UnimplementedHandler),
         &shutdown,
     );
     let credentials = operator_credentials(ClusterToken::new("secret"));
@@ -229,7 +229,7 @@ async fn non_peer_port_is_reported() {
 }
 
 fn operator_credentials(token: ClusterToken) -> Credentials {
-    Credentials::new(token, CallerKind::Operator, Identity::operator())
+    Credentials::new(token, CallerKind::Operator, Identity::for_cli_command())
 }
 
 async fn connect_as_operator(to: &TestNode, token: ClusterToken) -> Result<PeerClient, DialError> {
@@ -245,16 +245,16 @@ async fn connect_as_operator(to: &TestNode, token: ClusterToken) -> Result<PeerC
 fn rejection_from_error(error: &DialError) -> Option<&HandshakeRejection> {
     match error {
         DialError::Handshake {
-            source: HandshakeError::Refused(refused),
+            source: HandshakeError::Refused(rejected),
             ..
-        } => Some(refused),
+        } => Some(rejected),
         _ => None,
     }
 }
 
 async fn wait_for_rejection_from_peer(node: &TestNode, by: NodeId) -> HandshakeRejection {
     node.wait_for_event("a refusal", |event| match event {
-        PeerEvent::RefusedBy(peer, why) if peer == by => Some(why),
+        PeerEvent::RejectedBy(peer, reason) if peer == by => Some(reason),
         _ => None,
     })
     .await
@@ -262,7 +262,7 @@ async fn wait_for_rejection_from_peer(node: &TestNode, by: NodeId) -> HandshakeR
 
 async fn wait_for_rejected_caller(node: &TestNode) -> (PeerIdentity, ExpectedPeer, HandshakeRejection) {
     node.wait_for_event("someone to be turned away", |event| match event {
-        PeerEvent::TurnedAway(caller, target, why) => Some((caller, target, why)),
+        PeerEvent::Rejected(caller, target, reason) => Some((caller, target, reason)),
         _ => None,
     })
     .await

@@ -1,4 +1,4 @@
-//! Conversions shared by messages and calls.
+//! Protobuf conversions shared by raft messages and unary peer requests.
 
 use raft::{
     Change, Configuration, DiskSpaceLevel, EntryId, Incarnation, Index, Member, NodeId, Refusal, Term,
@@ -14,7 +14,7 @@ pub(in crate::cluster) fn entry_id_to_proto(id: EntryId) -> pb::EntryId {
     }
 }
 
-/// A missing ID is (0, 0), because protobuf omits zero values.
+/// Decodes a log entry ID. A missing ID means term 0 and index 0, because protobuf omits zero values.
 pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryId {
     let id = id.unwrap_or_default();
     EntryId {
@@ -23,7 +23,7 @@ pub(in crate::cluster) fn entry_id_from_proto(id: Option<pb::EntryId>) -> EntryI
     }
 }
 
-pub(in crate::cluster) fn space_to_number(space: DiskSpaceLevel) -> u32 {
+pub(in crate::cluster) fn disk_space_level_to_proto(space: DiskSpaceLevel) -> u32 {
     match space {
         DiskSpaceLevel::Ample => 0,
         DiskSpaceLevel::Low => 1,
@@ -31,7 +31,7 @@ pub(in crate::cluster) fn space_to_number(space: DiskSpaceLevel) -> u32 {
     }
 }
 
-pub(in crate::cluster) fn space_from_number(number: u32) -> Option<DiskSpaceLevel> {
+pub(in crate::cluster) fn disk_space_level_from_proto(number: u32) -> Option<DiskSpaceLevel> {
     match number {
         0 => Some(DiskSpaceLevel::Ample),
         1 => Some(DiskSpaceLevel::Low),
@@ -48,7 +48,7 @@ pub(in crate::cluster) fn member_to_proto(member: &Member) -> pb::Member {
     }
 }
 
-/// `None` for node 0 or an invalid address.
+/// Decodes a member; `None` for node ID 0 or an invalid address.
 pub(in crate::cluster) fn member_from_proto(member: pb::Member) -> Option<Member> {
     let bad_address = member.address.len() > ADDRESS_BYTES_MAX || member.address.contains(char::is_control);
     if member.id == 0 || bad_address {
@@ -69,7 +69,7 @@ pub(in crate::cluster) fn configuration_to_proto(configuration: &Configuration) 
     }
 }
 
-/// `None` if a member occurs twice or a voter is not a member.
+/// Decodes a membership; `None` if a member occurs twice or a voter is not a member.
 pub(in crate::cluster) fn configuration_from_proto(
     configuration: pb::Configuration,
 ) -> Option<Configuration> {
@@ -109,9 +109,9 @@ pub(in crate::cluster) fn change_from_proto(change: pb::Change) -> Option<Change
     })
 }
 
-/// Maps refusals to their wire codes. A code must never be reused.
-pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
-    let (kind, node) = match refusal {
+/// Maps raft rejections to their wire codes. A code must never be reused.
+pub(in crate::cluster) fn refusal_to_proto(rejection: Refusal) -> pb::Refusal {
+    let (kind, node) = match rejection {
         Refusal::NoLeader => (1, NodeId(0)),
         Refusal::NotLeader(node) => (2, node),
         Refusal::Overloaded => (3, NodeId(0)),
@@ -132,10 +132,10 @@ pub(in crate::cluster) fn refusal_to_proto(refusal: Refusal) -> pb::Refusal {
     }
 }
 
-/// `None` for a reason added by a newer version.
-pub(in crate::cluster) fn refusal_from_proto(refusal: &pb::Refusal) -> Option<Refusal> {
-    let node = NodeId(refusal.node_id);
-    Some(match refusal.kind {
+/// Decodes a raft rejection; `None` for a reason added by a newer version.
+pub(in crate::cluster) fn refusal_from_proto(rejection: &pb::Refusal) -> Option<Refusal> {
+    let node = NodeId(rejection.node_id);
+    Some(match rejection.kind {
         1 => Refusal::NoLeader,
         2 => Refusal::NotLeader(node),
         3 => Refusal::Overloaded,

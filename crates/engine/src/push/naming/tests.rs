@@ -1,22 +1,22 @@
-//! Tests in virtual time and without a registry.
+//! Tests of service pushes, in virtual time and without a registry.
 
 use std::time::Duration;
 
-use super::super::marks::{ItemSelection, MarkedItems};
+use super::super::dirty_set::{ItemSelection, DirtyItems};
 use super::*;
 use domain::model::NamespaceId;
-use domain::naming::Stamp;
+use domain::naming::Timestamp;
 
 const MS: Duration = Duration::from_millis(1);
 
-fn service(name: &str) -> ServiceKey {
+fn service_key(name: &str) -> ServiceKey {
     ServiceKey::new(&NamespaceId::default(), "g", name)
 }
 
 fn service_changed_event(name: &str) -> RegistryEvent {
     RegistryEvent::Changed {
-        service: service(name),
-        stamp: Stamp(1),
+        service: service_key(name),
+        stamp: Timestamp(1),
     }
 }
 
@@ -30,17 +30,19 @@ fn client_info(id: &str) -> NamingClientInfo {
     }
 }
 
-fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> NamingWatch {
+fn subscribe_client(push: &Arc<NamingPush>, id: &str, names: &[&str]) -> ClientSubscriptions {
     let watch = push.register_client(client_info(id));
     for name in names {
-        watch.add(&service(name), Arc::default()).expect("there is room");
+        watch
+            .add(&service_key(name), Arc::default())
+            .expect("there is room");
     }
     watch
 }
 
-fn services(watch: &NamingWatch) -> Vec<String> {
-    let Some(MarkedItems {
-        which: ItemSelection::Some(marked),
+fn take_pending_services(watch: &ClientSubscriptions) -> Vec<String> {
+    let Some(DirtyItems {
+        selection: ItemSelection::Some(marked),
         ..
     }) = watch.watcher().marks.take()
     else {
@@ -48,12 +50,12 @@ fn services(watch: &NamingWatch) -> Vec<String> {
     };
     let names = marked.into_iter().map(|subject| match subject {
         WatcherTask::Service(service) => service.name().to_owned(),
-        WatcherTask::Proof => "proof".to_owned(),
+        WatcherTask::LivenessCheck => "proof".to_owned(),
     });
     names.collect()
 }
 
-/// Starts a pusher; the list of every service has this size.
+/// Starts the push task. The instance list of every service has the given size.
 fn start_pusher(bytes: usize) -> Arc<NamingPush> {
     let push = NamingPush::new(Arc::default());
     drop(tokio::spawn(Arc::clone(&push).run(move |_| bytes)));
@@ -74,11 +76,11 @@ async fn change_is_pushed_immediately_to_subscribers_only() {
         "what nobody subscribes to is not kept"
     );
     tokio::time::sleep(MS).await;
-    assert_eq!((services(&a), services(&b)), (vec!["x".to_owned()], vec![]));
+    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["x".to_owned()], vec![]));
     push.on_events(vec![service_changed_event("y")]);
     tokio::time::sleep(MS).await;
     assert_eq!(
-        (services(&a), services(&b)),
+        (take_pending_services(&a), take_pending_services(&b)),
         (vec!["y".to_owned()], vec!["y".to_owned()])
     );
 }
@@ -95,12 +97,12 @@ async fn change_burst_is_coalesced_and_last_change_is_pushed() {
             push.on_events(vec![service_changed_event("x")]);
         }
         tokio::time::sleep(MS).await;
-        if !services(&watches[50]).is_empty() {
+        if !take_pending_services(&watches[50]).is_empty() {
             reported += 1;
             last |= ms >= 699;
         }
     }
-    // The window of a hundred subscribers with 100 kB each is 220 ms.
+    // The coalescing window for a hundred subscribers with 100 kB each is 220 ms.
     assert_eq!((reported, last), (5, true));
     tokio::time::sleep(500 * MS).await;
     assert!(push.lock().pacing.is_empty());
@@ -114,12 +116,12 @@ async fn ten_thousand_subscribers_are_all_notified() {
         .collect();
     push.on_events(vec![service_changed_event("x")]);
     tokio::time::sleep(MS).await;
-    assert!(watches.iter().all(|watch| services(watch) == ["x"]));
+    assert!(watches.iter().all(|watch| take_pending_services(watch) == ["x"]));
     drop(watches);
     assert_eq!(push.subscription_counts(), (0, 0, 0));
     let shared = push.lock();
     assert!(shared.watchers.is_empty());
-    assert_eq!(shared.listeners.cost_bytes(), 0);
+    assert_eq!(shared.listeners.charged_bytes(), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -130,10 +132,10 @@ async fn remote_deregistration_triggers_liveness_check() {
         subscribe_client(&push, "b", &[]),
     );
     push.on_events(vec![
-        RegistryEvent::Covered("a".into()),
-        RegistryEvent::Covered("gone".into()),
+        RegistryEvent::HiddenByTombstone("a".into()),
+        RegistryEvent::HiddenByTombstone("gone".into()),
     ]);
-    assert_eq!((services(&a), services(&b)), (vec!["proof".to_owned()], vec![]));
+    assert_eq!((take_pending_services(&a), take_pending_services(&b)), (vec!["proof".to_owned()], vec![]));
 }
 
 #[test]
@@ -144,7 +146,7 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     let taken = (0..)
         .take_while(|number| {
             watch
-                .add(&service(&format!("{long}{number}")), Arc::default())
+                .add(&service_key(&format!("{long}{number}")), Arc::default())
                 .is_ok()
         })
         .count();
@@ -155,13 +157,13 @@ fn subscribers_over_limit_are_rejected_and_others_are_listed() {
     );
     assert!(
         push.register_client(client_info("b"))
-            .add(&service("x"), Arc::default())
+            .add(&service_key("x"), Arc::default())
             .is_ok()
     );
     assert_eq!(push.subscription_counts(), (1, taken, taken));
     assert_eq!(push.subscribed_services("a").len(), taken);
     assert_eq!(push.subscribed_services("b"), []);
-    let found = push.service_subscribers(&service(&format!("{long}0")));
-    assert_eq!((found.len(), &*found[0].0.who.id), (1, "a"));
-    assert_eq!(push.service_subscribers(&service("none")).len(), 0);
+    let found = push.service_subscribers(&service_key(&format!("{long}0")));
+    assert_eq!((found.len(), &*found[0].0.client.id), (1, "a"));
+    assert_eq!(push.service_subscribers(&service_key("none")).len(), 0);
 }

@@ -1,6 +1,6 @@
 //! Settings of the identity provider.
 
-use super::{GroupRoles, StoredSecret, group_roles, stored_secret};
+use super::{GroupRoles, StoredSecret, parse_group_roles, read_stored_secret};
 use crate::settings::{Sources, value};
 
 const ISSUER: &str = "RNACOS_OIDC_ISSUER";
@@ -21,7 +21,7 @@ pub const CALLBACK_PATHS: [&str; 2] = ["/v3/auth/oidc/callback", "/rnacos/p/logi
 /// The identity provider, and how its claims are mapped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Oidc {
-    /// The provider.
+    /// Type and URLs of the identity provider.
     pub provider: Provider,
     /// Client ID of this server at the provider.
     pub client_id: String,
@@ -64,7 +64,7 @@ pub enum Provider {
 }
 
 impl Provider {
-    /// Source of the accounts.
+    /// The URL that identifies the provider as the source of its accounts.
     pub fn source(&self) -> &str {
         match self {
             Provider::Issuer(issuer) => issuer,
@@ -123,16 +123,16 @@ impl RawOidcSettings {
             has_id.then(|| text.to_owned()).ok_or_else(|| expected.to_owned())
         };
         RawOidcSettings {
-            issuer: sources.take_optional(ISSUER, parse_provider_url),
-            client_id: sources.take_optional(CLIENT_ID, value::parse_string),
-            client_secret: stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
-            redirect_url: sources.take_optional(REDIRECT_URL, parse_callback_url),
-            scopes: sources.take_optional(SCOPES, scopes),
-            user_claim: sources.take_optional(USER_CLAIM, value::parse_string),
-            groups_claim: sources.take_optional(GROUPS_CLAIM, value::parse_string),
-            roles: sources.take_optional(ROLES, group_roles),
-            button: sources.take_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
-            audience: sources.take_optional(AUDIENCE, value::parse_string),
+            issuer: sources.read_optional(ISSUER, parse_provider_url),
+            client_id: sources.read_optional(CLIENT_ID, value::parse_string),
+            client_secret: read_stored_secret(sources, CLIENT_SECRET, CLIENT_SECRET_FILE),
+            redirect_url: sources.read_optional(REDIRECT_URL, parse_callback_url),
+            scopes: sources.read_optional(SCOPES, scopes),
+            user_claim: sources.read_optional(USER_CLAIM, value::parse_string),
+            groups_claim: sources.read_optional(GROUPS_CLAIM, value::parse_string),
+            roles: sources.read_optional(ROLES, parse_group_roles),
+            button: sources.read_optional(BUTTON_LABEL_SETTING, value::parse_display_name),
+            audience: sources.read_optional(AUDIENCE, value::parse_string),
         }
     }
 }
@@ -161,7 +161,7 @@ pub(super) fn read(sources: &mut Sources) -> Option<Oidc> {
         (REDIRECT_URL, sources.is_set(REDIRECT_URL)),
     ] {
         if !is_given {
-            sources.report_error(name, &format!("required when {given} is set"));
+            sources.report_error(name, &format!("this setting is required when {given} is set"));
         }
     }
     Some(Oidc {

@@ -19,9 +19,9 @@ fn members(count: u64) -> Configuration {
     }
 }
 
-/// The state after an entry, of the common history or of a different one.
-fn point(index: u64, history: u64) -> DigestPoint {
-    DigestPoint {
+/// Builds the state digest after a log entry, for the shared history or a diverged one.
+fn digest_point(index: u64, history: u64) -> DigestAtIndex {
+    DigestAtIndex {
         index: Index(index),
         log: Checksum((index * 31 + history) as u32),
         state: Digest(u128::from(index * 7 + history)),
@@ -31,16 +31,16 @@ fn point(index: u64, history: u64) -> DigestPoint {
 fn digests(points: impl IntoIterator<Item = (u64, u64)>) -> MemberDigests {
     let points = points
         .into_iter()
-        .map(|(index, history)| (Index(index), point(index, history)));
+        .map(|(index, history)| (Index(index), digest_point(index, history)));
     MemberDigests {
         boot: Boot(1),
-        definition: 1,
+        digest_version: 1,
         points: points.collect(),
     }
 }
 
-/// A round in which each member reports its state after one entry.
-fn run_round(comparison: &mut Comparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
+/// Runs a comparison round in which each member reports its state digest at one log index.
+fn run_round(comparison: &mut StateComparison, count: u64, output: &[(u64, u64, u64)]) -> Vec<Divergence> {
     let digests = output
         .iter()
         .map(|(node, index, history)| (NodeId(*node), digests([(*index, *history)])));
@@ -58,7 +58,7 @@ fn summarize_divergences(found: &[Divergence]) -> Vec<(u64, Vec<u64>, bool)> {
 
 #[test]
 fn divergent_minority_is_reported_in_second_round() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     assert_eq!(
         run_round(&mut comparison, 3, &[(1, 5, 0), (2, 5, 0), (3, 5, 0)]),
         []
@@ -67,14 +67,14 @@ fn divergent_minority_is_reported_in_second_round() {
     assert_eq!(run_round(&mut comparison, 3, &output), [], "one round is none");
     let found = run_round(&mut comparison, 3, &output);
     assert_eq!(summarize_divergences(&found), [(2, vec![1, 3], true)]);
-    assert_eq!((found[0].since, found[0].equal), (Index(9), Index(5)));
+    assert_eq!((found[0].since, found[0].last_equal_index), (Index(9), Index(5)));
     assert_eq!(comparison.differing_members(NodeId(1)), [NodeId(2)]);
     assert_eq!(comparison.differing_members(NodeId(2)), [NodeId(1), NodeId(3)]);
 }
 
 #[test]
 fn no_member_is_blamed_without_agreeing_majority() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (3, 9, 1)];
     run_round(&mut comparison, 3, &output);
     assert_eq!(
@@ -90,7 +90,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
         [(1, vec![2], false), (1, vec![3], false), (2, vec![3], false)]
     );
     // Two of four members are not a majority; three of five are.
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 0), (3, 9, 1), (4, 9, 1)];
     run_round(&mut comparison, 4, &output);
     assert!(
@@ -98,7 +98,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
             .iter()
             .all(|found| !found.from_majority)
     );
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 0), (3, 9, 0), (4, 9, 1), (5, 9, 1)];
     run_round(&mut comparison, 5, &output);
     let found = summarize_divergences(&run_round(&mut comparison, 5, &output));
@@ -108,7 +108,7 @@ fn no_member_is_blamed_without_agreeing_majority() {
 #[test]
 fn divergence_ends_only_with_later_agreement() {
     let differ = || {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         for index in [9, 10] {
             run_round(&mut comparison, 3, &[(1, index, 0), (2, index, 1), (3, index, 0)]);
         }
@@ -136,8 +136,8 @@ fn divergence_ends_only_with_later_agreement() {
         [],
         "refilled"
     );
-    // The member was restarted and continues from an earlier entry. It then suffices that both are equal after any
-    // entry.
+    // The member was restarted and continues from an earlier entry. Matching digests at any log index then
+    // end the divergence.
     let mut comparison = differ();
     let again = MemberDigests {
         boot: Boot(2),
@@ -165,7 +165,7 @@ fn divergence_ends_only_with_later_agreement() {
 
 #[test]
 fn newest_digest_decides_and_older_ones_locate_divergence() {
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     for _ in 0..2 {
         let output = [
             (NodeId(1), digests([(64, 0), (128, 0), (192, 0), (200, 0)])),
@@ -174,7 +174,10 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
         assert!(comparison.evaluate_round(&members(2), &output.into()));
     }
     let found = comparison.divergences(&members(2));
-    assert_eq!((found[0].equal, found[0].since), (Index(64), Index(128)));
+    assert_eq!(
+        (found[0].last_equal_index, found[0].since),
+        (Index(64), Index(128))
+    );
     // The states differed for a while although the logs were equal, and the differing data was then overwritten.
     let output = [
         (NodeId(1), digests([(128, 0), (256, 0)])),
@@ -186,38 +189,38 @@ fn newest_digest_decides_and_older_ones_locate_divergence() {
 
 #[test]
 fn only_logs_are_compared_across_digest_versions() {
-    let other_state = |index| DigestPoint {
+    let other_state = |index| DigestAtIndex {
         state: Digest(0),
-        ..point(index, 0)
+        ..digest_point(index, 0)
     };
-    let said = |definition, point: DigestPoint| MemberDigests {
+    let said = |digest_version, point: DigestAtIndex| MemberDigests {
         boot: Boot(1),
-        definition,
+        digest_version,
         points: [(point.index, point)].into(),
     };
-    for (definition, point, count) in [
+    for (digest_version, point, count) in [
         (1, other_state(9), 1),
         (2, other_state(9), 0),
-        (2, point(9, 1), 1),
+        (2, digest_point(9, 1), 1),
     ] {
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         for _ in 0..2 {
             let said = [
                 (NodeId(1), digests([(9, 0)])),
-                (NodeId(2), said(definition, point)),
+                (NodeId(2), said(digest_version, point)),
             ];
             comparison.evaluate_round(&members(2), &said.into());
         }
         assert_eq!(
             comparison.divergences(&members(2)).len(),
             count,
-            "{definition} {point:?}"
+            "{digest_version} {point:?}"
         );
     }
 }
 
 #[test]
-fn raft_conflict_is_reported_unless_digests_show_more() {
+fn raft_log_conflict_is_reported_without_replacing_digest_mismatch() {
     let conflict = Conflict {
         index: Index(9),
         own_term: Term(1),
@@ -226,18 +229,18 @@ fn raft_conflict_is_reported_unless_digests_show_more() {
     };
     for (applied, from_majority) in [(None, false), (Some(Index(8)), false), (Some(Index(9)), true)] {
         let mut found = Vec::new();
-        add_conflict(&mut found, NodeId(1), conflict, applied);
+        add_log_conflict(&mut found, NodeId(1), conflict, applied);
         assert_eq!(summarize_divergences(&found), [(1, vec![2], from_majority)]);
-        add_conflict(&mut found, NodeId(1), conflict, applied);
+        add_log_conflict(&mut found, NodeId(1), conflict, applied);
         assert_eq!(found.len(), 1);
-        add_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
+        add_log_conflict(&mut found, NodeId(1), conflict, Some(Index(10)));
         assert_eq!(summarize_divergences(&found), [(1, vec![2], true)]);
     }
-    let mut comparison = Comparison::default();
+    let mut comparison = StateComparison::default();
     let output = [(1, 9, 0), (2, 9, 1), (3, 9, 1)];
     run_round(&mut comparison, 3, &output);
     let mut found = run_round(&mut comparison, 3, &output);
-    add_conflict(&mut found, NodeId(1), conflict, Some(Index(9)));
+    add_log_conflict(&mut found, NodeId(1), conflict, Some(Index(9)));
     assert_eq!(summarize_divergences(&found), [(1, vec![2, 3], true)]);
 }
 
@@ -254,7 +257,7 @@ fn only_different_history_causes_divergence() {
             random ^= random << 17;
             random % end
         };
-        let mut comparison = Comparison::default();
+        let mut comparison = StateComparison::default();
         let mut applied = [1u64; 3];
         let mut boots = [1u64; 3];
         for turn in 0..60u64 {

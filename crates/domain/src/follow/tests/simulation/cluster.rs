@@ -1,4 +1,4 @@
-//! Simulates one service of this cluster, and a sync worker that executes the plans.
+//! Simulates one service of this cluster, and a registry sync worker that executes the planned sync actions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -9,16 +9,16 @@ use crate::follow::{
     SyncRules, WriteOperation, WriteTarget,
 };
 use crate::model::Endpoint;
-use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_synced_instance};
+use crate::naming::{Instance, LocalInstances, OverridePatch, merge_with_mirrored_instance};
 
 #[derive(Debug, Default)]
 pub(super) struct Cluster {
     pub(super) sides: LocalInstances,
-    /// The sync records in the replicated state.
-    pub(super) notes: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
-    pub(super) memory: ServiceSyncState,
+    /// The replicated sync state of each instance.
+    pub(super) records: BTreeMap<Endpoint, (WriteTarget, SyncRecord)>,
+    pub(super) sync_state: ServiceSyncState,
     removals: RemovalGuard<(Option<Side>, Endpoint)>,
-    pub(super) contact: u64,
+    pub(super) session_id: u64,
     /// Number of requests that changed the remote registry.
     pub(super) written: usize,
 }
@@ -40,33 +40,33 @@ impl Cluster {
     pub(super) fn visible_instance(&self, endpoint: &Endpoint) -> Option<Arc<Instance>> {
         let copy = self.sides.copies.get(endpoint);
         let registered = match self.sides.clients.get(endpoint) {
-            Some(client) => merge_with_synced_instance(&client.instance, copy),
+            Some(client) => merge_with_mirrored_instance(&client.instance, copy),
             None => Arc::clone(&self.sides.persistent.get(endpoint).or(copy)?.instance),
         };
         Some(self.sides.with_overrides(endpoint, &registered))
     }
 
-    pub(super) fn patch(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
+    pub(super) fn patch_override(&mut self, endpoint: &Endpoint, patch: &OverridePatch) {
         let set = self.sides.overrides.entry(endpoint.clone()).or_default();
         *set = set.with_patch(patch);
     }
 
-    /// Fails over to another node, which has only the sync records.
+    /// Fails over to another node, which has only the sync state records.
     pub(super) fn fail_over(&mut self) {
-        (self.memory, self.removals) = Default::default();
-        for (endpoint, (target, note)) in &self.notes {
-            self.memory.set_sync_record(*target, endpoint, Some(*note));
+        (self.sync_state, self.removals) = Default::default();
+        for (endpoint, (target, note)) in &self.records {
+            self.sync_state.set_sync_record(*target, endpoint, Some(*note));
         }
     }
 
     pub(super) fn send_heartbeats(&self, nacos: &mut Nacos) {
-        for endpoint in self.memory.remote_copies() {
+        for endpoint in self.sync_state.mirrored_endpoints() {
             let Some(client) = self.sides.clients.get(endpoint) else {
                 continue;
             };
             if let (false, Some(Some(content))) = (
                 nacos.heartbeat(endpoint, Client::Http),
-                self.memory.remote_copy(endpoint),
+                self.sync_state.mirrored_instance(endpoint),
             ) {
                 assert!(client.healthy);
                 nacos.register(endpoint, Client::Http, with_sync_marker(content), true);
@@ -74,33 +74,36 @@ impl Cluster {
         }
     }
 
-    /// Compares both sides once. `is_lost` decides for each request whether it is dropped.
-    pub(super) fn compare(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
+    /// Compares both registries once. `is_lost` decides for each request whether it is dropped.
+    pub(super) fn run_sync_cycle(&mut self, nacos: &mut Nacos, mut is_lost: impl FnMut() -> bool) {
         let now_ms = nacos.now_ms;
-        let plan = self.memory.compare(ServiceSyncSnapshot {
+        let plan = self.sync_state.plan_sync(ServiceSyncSnapshot {
             now_ms,
-            there: &nacos.list(self.contact),
-            here: &self.sides,
+            remote: &nacos.list_instances(self.session_id),
+            local: &self.sides,
             rules: SyncRules {
                 keeps_edits: nacos.keeps_edits,
                 ..SyncRules::default()
             },
         });
         self.apply_local_changes(&plan);
-        let gone = plan.gone.into_iter().map(|(at, effect)| ((None, at), effect));
+        let gone = plan
+            .stale_copies
+            .into_iter()
+            .map(|(at, effect)| ((None, at), effect));
         let removed = plan.removed.into_iter();
         let removed = removed.map(|(side, at, effect)| ((Some(side), at), effect));
-        // Other services have a thousand instances.
+        // Assume that other services have 1,000 instances, which count towards the mass-removal safeguards.
         let judged = self
             .removals
             .decide_removals(now_ms, gone.chain(removed).collect(), 1_000, Some(0));
         for (side, endpoint) in judged.remove {
             match side {
                 None => drop(self.sides.copies.remove(&endpoint)),
-                Some(Side::Ours) => drop(self.sides.persistent.remove(&endpoint)),
-                Some(Side::Theirs) => {
+                Some(Side::Local) => drop(self.sides.persistent.remove(&endpoint)),
+                Some(Side::Remote) => {
                     nacos.deregister(&endpoint, Client::Persistent);
-                    self.memory.record_deregistration(now_ms, &endpoint);
+                    self.sync_state.record_deregistration(now_ms, &endpoint);
                 }
             }
         }
@@ -111,18 +114,18 @@ impl Cluster {
             self.written += 1;
             send_remote_write(nacos, &write);
         }
-        for endpoint in plan.ended {
+        for endpoint in plan.finished_copies {
             self.store_sync_record(WriteTarget::Copy, &endpoint, None);
         }
     }
 
     fn apply_local_changes(&mut self, plan: &SyncPlan) {
-        for (target, endpoint, note) in &plan.notes {
+        for (target, endpoint, note) in &plan.records {
             self.store_sync_record(*target, endpoint, *note);
         }
         self.sides.persistent.extend(plan.stored.iter().cloned());
         for (endpoint, patch) in &plan.patches {
-            self.patch(endpoint, patch);
+            self.patch_override(endpoint, patch);
         }
         for (endpoint, copy) in plan.copies.iter().cloned() {
             match copy {
@@ -134,29 +137,29 @@ impl Cluster {
 
     fn store_sync_record(&mut self, target: WriteTarget, endpoint: &Endpoint, note: Option<SyncRecord>) {
         match note {
-            Some(note) => self.notes.insert(endpoint.clone(), (target, note)),
-            None => self.notes.remove(endpoint),
+            Some(note) => self.records.insert(endpoint.clone(), (target, note)),
+            None => self.records.remove(endpoint),
         };
-        self.memory.set_sync_record(target, endpoint, note);
+        self.sync_state.set_sync_record(target, endpoint, note);
     }
 }
 
 fn send_remote_write(nacos: &mut Nacos, write: &RemoteWrite) {
     let (endpoint, plain) = (&write.endpoint, Arc::clone(&write.registered.instance));
-    match (write.verb, write.target) {
+    match (write.operation, write.target) {
         (WriteOperation::Register, WriteTarget::Copy) => {
             nacos.register(endpoint, Client::Http, with_sync_marker(&write.registered), true)
         }
         (WriteOperation::Register, _) => nacos.register(endpoint, Client::Persistent, plain, false),
         (WriteOperation::Edit, WriteTarget::Copy) if !nacos.keeps_edits => {
-            nacos.edit(endpoint, with_sync_marker(&write.registered))
+            nacos.edit_instance(endpoint, with_sync_marker(&write.registered))
         }
-        (WriteOperation::Edit, _) => nacos.edit(endpoint, plain),
+        (WriteOperation::Edit, _) => nacos.edit_instance(endpoint, plain),
         (WriteOperation::Unmark, _) => nacos.remove_sync_marker(endpoint),
         (WriteOperation::Deregister, _) => {
             let record = nacos.deregister(endpoint, Client::Http);
             assert!(
-                record.is_none_or(|record| record.is_copy || nacos.is_unlisted(&record)),
+                record.is_none_or(|record| record.is_copy || nacos.is_too_new_to_be_listed(&record)),
                 "{endpoint} is an application"
             );
         }

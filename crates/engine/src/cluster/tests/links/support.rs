@@ -1,4 +1,4 @@
-//! Nodes with links whose services record all calls.
+//! Test nodes with bidirectional peer streams (links), which record every link event.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -27,14 +27,14 @@ pub(super) enum LinkEvent {
     Closed(LinkKind, NodeId, LinkId),
 }
 
-/// Records all calls and checks their order.
+/// A link service that records all callbacks and checks their order.
 #[derive(Debug)]
 pub(super) struct RecordingLinkService {
-    told: mpsc::Sender<LinkEvent>,
+    events: mpsc::Sender<LinkEvent>,
     pub(super) open: Mutex<BTreeMap<(LinkKind, NodeId), LinkId>>,
-    pub(super) late: AtomicBool,
+    pub(super) is_suspended: AtomicBool,
     /// While this is set, the service blocks on frames of this kind.
-    shut: (Mutex<Option<LinkKind>>, Condvar),
+    blocked_kind: (Mutex<Option<LinkKind>>, Condvar),
 }
 
 impl LinkService for RecordingLinkService {
@@ -57,9 +57,9 @@ impl LinkService for RecordingLinkService {
         if frame == "nonsense" {
             return Err(MalformedFrame("nonsense".to_owned()));
         }
-        let (shut, changed) = &self.shut;
-        // The frame is recorded under this lock. So a test that has seen a frame and then sets `shut` blocks the next
-        // frame, not this one.
+        let (shut, changed) = &self.blocked_kind;
+        // The frame is recorded under this lock. So a test that has seen a frame and then sets `blocked_kind`
+        // blocks the next frame, not this one.
         let mut shut = shut.lock().unwrap();
         self.record(LinkEvent::Received(kind, link, frame));
         let held_up = |shut: &mut Option<LinkKind>| *shut == Some(kind);
@@ -77,13 +77,13 @@ impl LinkService for RecordingLinkService {
     }
 
     fn was_suspended(&self, kind: LinkKind) -> bool {
-        kind == Forward && self.late.load(Ordering::SeqCst)
+        kind == Forward && self.is_suspended.load(Ordering::SeqCst)
     }
 }
 
 impl RecordingLinkService {
     fn record(&self, reported: LinkEvent) {
-        let result = self.told.try_send(reported);
+        let result = self.events.try_send(reported);
         // At the end of a test the receiver may be dropped before the links end.
         assert!(
             !matches!(result, Err(TrySendError::Full(_))),
@@ -92,50 +92,50 @@ impl RecordingLinkService {
     }
 
     pub(super) fn block_frames(&self, kind: Option<LinkKind>) {
-        *self.shut.0.lock().unwrap() = kind;
-        self.shut.1.notify_all();
+        *self.blocked_kind.0.lock().unwrap() = kind;
+        self.blocked_kind.1.notify_all();
     }
 }
 
-/// A node with links.
-pub(super) struct LinkedNode {
+/// A test node with bidirectional peer streams (links).
+pub(super) struct LinkTestNode {
     pub(super) node: TestNode,
-    pub(super) notes: Arc<RecordingLinkService>,
-    told: Mutex<mpsc::Receiver<LinkEvent>>,
-    _opens: UnblockGuard,
+    pub(super) recorder: Arc<RecordingLinkService>,
+    events: Mutex<mpsc::Receiver<LinkEvent>>,
+    _unblock: UnblockFramesOnDrop,
 }
 
 /// Releases blocked frames when it is dropped, so that a failed test does not hang.
-struct UnblockGuard(Arc<RecordingLinkService>);
+struct UnblockFramesOnDrop(Arc<RecordingLinkService>);
 
-impl Drop for UnblockGuard {
+impl Drop for UnblockFramesOnDrop {
     fn drop(&mut self) {
         self.0.block_frames(None);
     }
 }
 
-impl LinkedNode {
-    pub(super) fn start(id: u64) -> LinkedNode {
-        LinkedNode::start_with_config(TestNodeConfig::new(id))
+impl LinkTestNode {
+    pub(super) fn start(id: u64) -> LinkTestNode {
+        LinkTestNode::start_with_config(TestNodeConfig::new(id))
     }
 
-    pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkedNode {
-        let (told, received) = mpsc::channel(1 << 16);
-        let notes = Arc::new(RecordingLinkService {
-            told,
+    pub(super) fn start_with_config(setup: TestNodeConfig) -> LinkTestNode {
+        let (events, received) = mpsc::channel(1 << 16);
+        let recorder = Arc::new(RecordingLinkService {
+            events,
             open: Mutex::default(),
-            late: AtomicBool::new(false),
-            shut: (Mutex::new(None), Condvar::new()),
+            is_suspended: AtomicBool::new(false),
+            blocked_kind: (Mutex::new(None), Condvar::new()),
         });
         let node = TestNode::start_with_config(TestNodeConfig {
-            links: Some(notes.clone()),
+            links: Some(recorder.clone()),
             ..setup
         });
-        LinkedNode {
+        LinkTestNode {
             node,
-            _opens: UnblockGuard(notes.clone()),
-            notes,
-            told: Mutex::new(received),
+            _unblock: UnblockFramesOnDrop(recorder.clone()),
+            recorder,
+            events: Mutex::new(received),
         }
     }
 
@@ -144,7 +144,7 @@ impl LinkedNode {
     }
 
     pub(super) async fn next_event(&self, what: &str) -> LinkEvent {
-        let next = std::future::poll_fn(|cx| self.told.lock().unwrap().poll_recv(cx));
+        let next = std::future::poll_fn(|cx| self.events.lock().unwrap().poll_recv(cx));
         match timeout(TEST_TIMEOUT, next).await {
             Ok(reported) => reported.expect("the service lives"),
             Err(_) => panic!("node {} waited in vain for {what}", self.node.id),
@@ -164,7 +164,7 @@ impl LinkedNode {
         }
     }
 
-    pub(super) async fn opened(&self, kind: LinkKind, peer: NodeId) -> Link {
+    pub(super) async fn wait_until_opened(&self, kind: LinkKind, peer: NodeId) -> Link {
         self.wait_for_event("a link", |reported| match reported {
             LinkEvent::Opened(of, to, link) if (of, to) == (kind, peer) => Some(link),
             _ => None,
@@ -186,7 +186,7 @@ impl LinkedNode {
         links
     }
 
-    pub(super) async fn closed(&self, link: &Link) {
+    pub(super) async fn wait_until_closed(&self, link: &Link) {
         self.wait_for_event("the end of a link", |reported| match reported {
             LinkEvent::Closed(_, _, id) if id == link.id() => Some(()),
             _ => None,
@@ -214,60 +214,60 @@ impl LinkedNode {
 }
 
 /// Two nodes and the link between them as seen by each.
-pub(super) struct LinkedPair {
-    pub(super) first: LinkedNode,
-    pub(super) second: LinkedNode,
-    pub(super) here: BTreeMap<LinkKind, Link>,
-    pub(super) there: BTreeMap<LinkKind, Link>,
+pub(super) struct ConnectedNodePair {
+    pub(super) first: LinkTestNode,
+    pub(super) second: LinkTestNode,
+    pub(super) first_links: BTreeMap<LinkKind, Link>,
+    pub(super) second_links: BTreeMap<LinkKind, Link>,
 }
 
-pub(super) async fn linked_pair() -> LinkedPair {
-    connect_pair(LinkedNode::start(1), LinkedNode::start(2)).await
+pub(super) async fn start_connected_pair() -> ConnectedNodePair {
+    connect_pair(LinkTestNode::start(1), LinkTestNode::start(2)).await
 }
 
-pub(super) async fn connect_pair(first: LinkedNode, second: LinkedNode) -> LinkedPair {
-    let members = membership(&[first.node.member(), second.node.member()]);
+pub(super) async fn connect_pair(first: LinkTestNode, second: LinkTestNode) -> ConnectedNodePair {
+    let members = membership(&[first.node.as_member(), second.node.as_member()]);
     second.set_members(&members);
     first.set_members(&members);
-    let here = first.wait_for_both_links(second.node.id).await;
-    let there = second.wait_for_both_links(first.node.id).await;
-    LinkedPair {
+    let first_links = first.wait_for_both_links(second.node.id).await;
+    let second_links = second.wait_for_both_links(first.node.id).await;
+    ConnectedNodePair {
         first,
         second,
-        here,
-        there,
+        first_links,
+        second_links,
     }
 }
 
-impl LinkedPair {
-    /// Waits until both sides have seen the end of this kind of link and a new one that transfers frames.
+impl ConnectedNodePair {
+    /// Waits until both sides have seen the link of this kind close, and a new link transfers frames.
     pub(super) async fn wait_for_reconnect(&mut self, kind: LinkKind) {
-        self.first.closed(&self.here[&kind]).await;
-        self.second.closed(&self.there[&kind]).await;
+        self.first.wait_until_closed(&self.first_links[&kind]).await;
+        self.second.wait_until_closed(&self.second_links[&kind]).await;
         self.wait_for_new_link(kind).await;
     }
 
     pub(super) async fn wait_for_new_link(&mut self, kind: LinkKind) {
-        let here = self.first.opened(kind, self.second.node.id).await;
-        let there = self.second.opened(kind, self.first.node.id).await;
-        assert!(here.id() > self.here[&kind].id());
+        let here = self.first.wait_until_opened(kind, self.second.node.id).await;
+        let there = self.second.wait_until_opened(kind, self.first.node.id).await;
+        assert!(here.id() > self.first_links[&kind].id());
         here.send("new".into()).unwrap();
         there.send("new".into()).unwrap();
         assert_eq!(self.first.receive_frames(&here, 1).await, ["new"]);
         assert_eq!(self.second.receive_frames(&there, 1).await, ["new"]);
-        self.here.insert(kind, here);
-        self.there.insert(kind, there);
+        self.first_links.insert(kind, here);
+        self.second_links.insert(kind, there);
     }
 }
 
-/// A frame of 64 KiB that contains its number.
+/// A frame of 64 KiB that contains its sequence number.
 pub(super) fn numbered_frame(number: usize) -> Bytes {
     let mut frame = vec![7; 1 << 16];
     frame[..8].copy_from_slice(&number.to_be_bytes());
     Bytes::from(frame)
 }
 
-impl LinkedNode {
+impl LinkTestNode {
     pub(super) async fn wait_until_all_closed(&self, links: &BTreeMap<LinkKind, Link>) {
         let mut left: BTreeSet<LinkId> = links.values().map(Link::id).collect();
         while !left.is_empty() {
@@ -289,21 +289,21 @@ impl LinkedNode {
     }
 }
 
-/// Node 2, with a membership of itself and `other`, at whose address nothing listens.
-pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkedNode {
-    let node = LinkedNode::start(2);
+/// Starts node 2 in a cluster with the member `other`, which is unreachable.
+pub(super) async fn node_with_unreachable_member(other: &Identity) -> LinkTestNode {
+    let node = LinkTestNode::start(2);
     let member = raft::Member {
         id: other.node_id,
         incarnation: other.incarnation,
         address: "127.0.0.1:1".to_owned(),
     };
-    node.set_members(&membership(&[member, node.node.member()]));
+    node.set_members(&membership(&[member, node.node.as_member()]));
     node
 }
 
 pub(super) type OpenedStream = (http::Response<h2::RecvStream>, h2::SendStream<Bytes>);
 
-pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &str) -> OpenedStream {
+pub(super) async fn request_link(to: &LinkTestNode, identity: &Identity, path: &str) -> OpenedStream {
     let credentials = Credentials::new(to.node.token.clone(), CallerKind::Member, identity.clone());
     request_link_with_credentials(to, &credentials, path).await
 }
@@ -311,7 +311,7 @@ pub(super) async fn request_link(to: &LinkedNode, identity: &Identity, path: &st
 /// Opens a stream with these credentials, for tests that send arbitrary data. The connection lives until the node
 /// stops.
 pub(super) async fn request_link_with_credentials(
-    to: &LinkedNode,
+    to: &LinkTestNode,
     credentials: &Credentials,
     path: &str,
 ) -> OpenedStream {
@@ -328,11 +328,11 @@ pub(super) async fn request_link_with_credentials(
 /// State of the connections through a [`TestProxy`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum ProxyState {
-    Free,
+    Forwarding,
     /// Open connections are closed and new ones are rejected.
     Cut,
     /// Connections stay open, but transfer nothing.
-    Silent,
+    Blackhole,
 }
 
 /// A proxy in front of a node.
@@ -348,15 +348,15 @@ impl TestProxy {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let address = listener.local_addr().unwrap().to_string();
         let (to, _) = watch::channel(String::new());
-        let (state, _) = watch::channel(ProxyState::Free);
+        let (state, _) = watch::channel(ProxyState::Forwarding);
         let shutdown = Shutdown::new();
         let (target, now, all) = (to.subscribe(), state.subscribe(), shutdown.clone());
-        shutdown.spawn_while_running(async move {
+        shutdown.spawn_until_shutdown(async move {
             loop {
                 let Ok((stream, _)) = listener.accept().await else {
                     return;
                 };
-                all.spawn_while_running(proxy_connection(stream, target.borrow().clone(), now.clone()));
+                all.spawn_until_shutdown(proxy_connection(stream, target.borrow().clone(), now.clone()));
             }
         });
         TestProxy {
@@ -388,10 +388,10 @@ pub(super) async fn proxy_connection(mut caller: TcpStream, to: String, state: w
     };
     let held_up = tokio::select! {
         biased;
-        () = changed(|state| state != ProxyState::Free) => true,
+        () = changed(|state| state != ProxyState::Forwarding) => true,
         () = carry => false,
     };
     if held_up {
-        changed(|state| state != ProxyState::Silent).await;
+        changed(|state| state != ProxyState::Blackhole).await;
     }
 }

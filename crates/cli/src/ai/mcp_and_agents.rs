@@ -1,0 +1,226 @@
+//! `rnacos mcp put` and `rnacos agent put`
+
+use std::path::Path;
+
+use http::Method;
+use serde_json::{Value, json};
+
+use super::mcp_file::{self, InvalidDocument, SERVER_SPEC_FIELD, invalid_document};
+use super::publishing::{AiWriteRequest, outcome_message};
+use super::{AiEntryKind, confirm_if_protected, latest_version, not_found_message, not_latest_version_hint};
+use crate::arguments::ai::{ChangeFlags, NamespaceTarget};
+use crate::config::text_file::read_text;
+use crate::output::warn;
+use crate::{CommandResult, Failure, release};
+use client::{ReleaseOptions, ReleaseResult};
+use domain::ai::version::{LENGTH_MAX, Version};
+use domain::ai::{Object, mcp, string_field};
+use domain::model::{NamespaceId, validate};
+use engine::settings::Settings;
+
+/// A version of an MCP server or an agent, read from a file.
+struct McpOrAgentVersion {
+    name: String,
+    version: String,
+    /// Parameters of the release request, by name.
+    parts: Object,
+}
+
+/// Checks the `url` of an agent card. The server reads the addresses from `supportedInterfaces`, so it would drop a
+/// `url` that is not listed there.
+fn check_agent_card_url(card: &Object) -> Result<(), InvalidDocument> {
+    let interfaces = domain::ai::array_field(card, "supportedInterfaces");
+    match string_field(card, "url") {
+        Some(url) if !interfaces.is_empty() && interfaces.iter().all(|one| one["url"] != url) => {
+            let reason = "the agent card's url is not listed in supportedInterfaces, which takes precedence; update \
+                that list too, or remove it";
+            Err(invalid_document(url, reason))
+        }
+        _ => Ok(()),
+    }
+}
+
+impl McpOrAgentVersion {
+    fn read(kind: AiEntryKind, file: &Path, namespace: &str) -> Result<McpOrAgentVersion, Failure> {
+        let (json, shown) = (read_text(file)?.text, file.display());
+        let given: Object = serde_json::from_str(&json)
+            .map_err(|error| Failure::Failed(format!("{shown} is not a valid JSON object: {error}")))?;
+        McpOrAgentVersion::from_json_object(kind, given, namespace).map_err(
+            |InvalidDocument {
+                 location_hint,
+                 reason,
+             }| {
+                let location_hint = Value::from(location_hint).to_string();
+                let line = json.lines().position(|line| line.contains(&location_hint));
+                Failure::Failed(format!("{shown}, line {}: {reason}", line.unwrap_or(0) + 1))
+            },
+        )
+    }
+
+    fn from_json_object(
+        kind: AiEntryKind,
+        given: Object,
+        namespace: &str,
+    ) -> Result<McpOrAgentVersion, InvalidDocument> {
+        let (main, parts) = match kind {
+            AiEntryKind::Agent => (
+                "agentCard",
+                Object::from_iter([("agentCard".to_owned(), given.into())]),
+            ),
+            _ => (
+                SERVER_SPEC_FIELD,
+                mcp_file::read(given, &NamespaceId::new(namespace))?,
+            ),
+        };
+        let document = parts
+            .get(main)
+            .and_then(Value::as_object)
+            .cloned()
+            .unwrap_or_default();
+        let lacks = |field, example| {
+            let reason = format!(
+                "the {} is missing the field {field}; add it, for example \"{field}\": \"{example}\"",
+                kind.display_name()
+            );
+            invalid_document(field, reason)
+        };
+        let name = string_field(&document, "name").ok_or_else(|| lacks("name", "weather"))?;
+        let version = mcp::specification_version(&document).ok_or_else(|| lacks("version", "1.0.0"))?;
+        if version.len() > LENGTH_MAX || validate::data_id(version).is_err() {
+            let reason = format!(
+                "invalid version {version}: only letters, digits and - _ . : are allowed, for example 1.0.0"
+            );
+            return Err(invalid_document(version, reason));
+        }
+        if kind == AiEntryKind::Agent
+            && !["url", "supportedInterfaces"]
+                .iter()
+                .any(|name| document.contains_key(*name))
+        {
+            return Err(invalid_document(
+                "url",
+                "invalid agent card: url or supportedInterfaces is required",
+            ));
+        }
+        if kind == AiEntryKind::Agent {
+            check_agent_card_url(&document)?;
+        }
+        Ok(McpOrAgentVersion {
+            name: name.to_owned(),
+            version: version.to_owned(),
+            parts,
+        })
+    }
+
+    /// Decides whether this version replaces `before` as the latest. The `is_latest` field of the file applies, unless
+    /// the user forces the replacement (`insists`).
+    fn set_latest(&mut self, before: Option<&str>, insists: bool) -> bool {
+        let numbers = Version::parse_short(&self.version).zip(before.and_then(Version::parse_short));
+        let by_rule = numbers.is_none_or(|(new, before)| new >= before);
+        let Some(server) = self.parts.get_mut(SERVER_SPEC_FIELD) else {
+            return insists || by_rule;
+        };
+        if !server["versionDetail"].is_object() {
+            server["versionDetail"] = json!({"version": self.version});
+        }
+        let mark = &mut server["versionDetail"]["is_latest"];
+        let is_latest = insists || mark.as_bool().unwrap_or(by_rule);
+        *mark = is_latest.into();
+        is_latest
+    }
+}
+
+/// Releases a version of an MCP server or agent. As with prompts and skills, it becomes the latest unless the current
+/// latest version is higher.
+pub(super) async fn put(
+    kind: AiEntryKind,
+    file: &Path,
+    as_latest: bool,
+    way: &ChangeFlags,
+    place: &NamespaceTarget,
+    settings: &Settings,
+) -> CommandResult {
+    let mut document = McpOrAgentVersion::read(kind, file, &place.namespace)?;
+    let (mut context, route) = (place.write_context(settings).await?, way.route.release_mode());
+    let what = format!(
+        "version {} of {} {}",
+        document.version,
+        kind.display_name(),
+        document.name
+    );
+    confirm_if_protected(&context, "release", &what, &route)?;
+    let before = latest_version(&mut context, kind, &document.name, place).await?;
+    let before = before.filter(|before| *before != document.version);
+    let is_latest = document.set_latest(before.as_deref(), as_latest);
+    let parts: Vec<_> = document
+        .parts
+        .iter()
+        .map(|(name, part)| (name, part.to_string()))
+        .collect();
+    let mut params = vec![("namespaceId", place.namespace.as_str())];
+    params.extend(parts.iter().map(|(name, part)| (name.as_str(), part.as_str())));
+    let (method, path) = match kind {
+        AiEntryKind::Agent
+            if not_found_message(&mut context, kind, &document.name, None, place)
+                .await?
+                .is_none() =>
+        {
+            params.push(("setAsLatest", if is_latest { "true" } else { "false" }));
+            (Method::PUT, kind.api_path())
+        }
+        AiEntryKind::Agent => (Method::POST, kind.api_path()),
+        _ => (Method::POST, "/mcp/version"),
+    };
+    let released = if kind == AiEntryKind::Mcp && route == ReleaseOptions::default() {
+        // Nacos can add a version to an existing MCP server only through the client API.
+        params.push(("reason", &way.message));
+        let sent = context
+            .client
+            .request_extension(method, "/v3/client/ai/mcp", &params)
+            .await;
+        sent.map_err(|error| with_fix_hint(error.into()))?;
+        ReleaseResult::default()
+    } else {
+        let change = AiWriteRequest {
+            method,
+            path,
+            params: &params,
+            file: None,
+        };
+        let sent = change.send(&mut context, &way.message, &route).await;
+        sent.map_err(with_fix_hint)?.1
+    };
+    let mut output = outcome_message(["release", "released"], &what, &released, &route);
+    output.push_str(&latest_version_message(&document, before.as_deref(), is_latest));
+    Ok(release::release_output(&context, output, &released))
+}
+
+/// Describes which version is the latest after `document` was released. Warns if `previous` remains the
+/// latest.
+fn latest_version_message(document: &McpOrAgentVersion, previous: Option<&str>, is_latest: bool) -> String {
+    let is_draft = document
+        .parts
+        .get("createDraft")
+        .is_some_and(|draft| *draft == true);
+    match previous {
+        _ if is_draft => " as a draft".to_owned(),
+        Some(previous) if is_latest => format!(" as the latest version, replacing {previous}"),
+        Some(previous) => {
+            let version = &document.version;
+            warn(format_args!(
+                "version {previous} remains the latest; use --latest to mark {version} as the latest"
+            ));
+            not_latest_version_hint(previous)
+        }
+        None => String::new(),
+    }
+}
+
+fn with_fix_hint(failure: Failure) -> Failure {
+    match failure.to_string() {
+        reason if reason.contains("version") && reason.ends_with(" already") => {
+            Failure::Failed(format!("{reason}; set a new version in the file"))
+        }
+        _ => failure,
+    }
+}

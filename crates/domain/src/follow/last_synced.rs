@@ -1,0 +1,136 @@
+//! The last-synced state: the MD5s of a config, persistent instance or namespace when it was last in sync
+//! between this cluster and a remote registry. Import, `follow` and export share the same sync state records,
+//! so each of them can detect which side has changed since any of them last ran.
+
+use std::collections::BTreeMap;
+
+use super::{LastSyncedMd5Pair, SyncKey};
+use crate::model::{ConfigKey, Md5, without_credentials};
+
+/// Identifies the registry of a sync state record by a hash of its address. The hash is persisted, so it must
+/// be stable across versions.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct RegistryId(pub u64);
+
+impl RegistryId {
+    /// Placeholder ID for the remote registry that is currently being synced, regardless of its address.
+    pub const CURRENT_SYNC_TASK: RegistryId = RegistryId(0);
+
+    /// Computes the ID of an address. The scheme, credentials, default port and default path do not affect it.
+    pub fn from_address(address: &str) -> RegistryId {
+        let address = without_credentials(address.trim()).to_lowercase();
+        let place = address.split_once("://").map_or(&*address, |(_, place)| place);
+        let place = place.trim_end_matches('/');
+        let place = place.strip_suffix("/nacos").unwrap_or(place);
+        let place = place.strip_suffix(":8848").unwrap_or(place);
+        let digest = Md5::of(place.as_bytes()).0;
+        let hash = digest
+            .iter()
+            .take(8)
+            .fold(0, |hash, byte| hash << 8 | u64::from(*byte));
+        RegistryId(hash.max(1))
+    }
+
+    /// Parses the output of [`std::fmt::Display`]. Rejects [`RegistryId::CURRENT_SYNC_TASK`], which is
+    /// internal to the registry sync worker.
+    pub fn from_hex(text: &str) -> Option<RegistryId> {
+        u64::from_str_radix(text, 16)
+            .ok()
+            .filter(|id| *id != 0)
+            .map(RegistryId)
+    }
+}
+
+impl std::fmt::Display for RegistryId {
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        write!(f, "{:016x}", self.0)
+    }
+}
+
+/// The last-synced state of one config, persistent instance or namespace.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LastSyncedEntry {
+    /// The config, instance or namespace.
+    pub key: SyncKey,
+    /// The local and remote MD5s at the last sync.
+    pub md5s: LastSyncedMd5Pair,
+    /// The remote registry.
+    pub registry: RegistryId,
+}
+
+impl LastSyncedMd5Pair {
+    /// The last-synced state of a namespace, which records only that it existed in both registries.
+    pub const NAMESPACE_EXISTS: LastSyncedMd5Pair = LastSyncedMd5Pair::with_same_md5(Md5([0; 16]));
+
+    /// Creates a last-synced state with the same MD5 in both registries.
+    pub const fn with_same_md5(md5: Md5) -> LastSyncedMd5Pair {
+        LastSyncedMd5Pair {
+            remote: md5,
+            local: md5,
+        }
+    }
+}
+
+/// Selects the stored registry IDs that refer to the registry at `addresses`. `md5_there` returns the MD5s of
+/// that registry's configs.
+///
+/// Nacos has no cluster ID, and one registry can be reached through its nodes, a load balancer or its database. So
+/// another ID also matches if most of its configs are unchanged in the remote registry. An unrelated or empty registry
+/// fails that test, so its missing configs are not mistaken for deletions.
+pub fn matching_registries(
+    base: &[LastSyncedEntry],
+    addresses: &[RegistryId],
+    md5_there: impl Fn(&ConfigKey) -> Option<Md5>,
+) -> Vec<RegistryId> {
+    let mut majorities = BTreeMap::<RegistryId, i64>::new();
+    for entry in base {
+        let majority = majorities.entry(entry.registry).or_default();
+        if let SyncKey::Config(key) = &entry.key {
+            *majority += if md5_there(key) == Some(entry.md5s.remote) {
+                1
+            } else {
+                -1
+            };
+        }
+    }
+    majorities.retain(|id, majority| addresses.contains(id) || *majority > 0);
+    majorities.into_keys().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::model::NamespaceId;
+
+    #[test]
+    fn equivalent_addresses_have_same_id() {
+        let id = RegistryId::from_address("http://nacos.example:8848");
+        for same in ["Nacos.example", "http://ann:secret@nacos.example:8848/nacos/"] {
+            assert_eq!(RegistryId::from_address(same), id, "{same}");
+        }
+        assert_ne!(RegistryId::from_address("nacos.example:8849"), id);
+        assert_eq!(RegistryId::from_address("a"), RegistryId(0x0cc1_75b9_c0f1_b6a8));
+    }
+
+    #[test]
+    fn registry_is_recognized_by_address_or_unchanged_configs() {
+        let (database, node) = (
+            RegistryId::from_address("db:3306/nacos"),
+            RegistryId::from_address("node"),
+        );
+        let md5 = Md5::of(b"content");
+        let base = ["a", "b", "c"].map(|data_id| LastSyncedEntry {
+            key: SyncKey::Config(ConfigKey::new(&NamespaceId::default(), "g", data_id)),
+            md5s: LastSyncedMd5Pair::with_same_md5(md5),
+            registry: database,
+        });
+        let matching = |address, present: &[&str]| {
+            matching_registries(&base, &[address], |key| {
+                present.contains(&key.data_id()).then_some(md5)
+            })
+        };
+        assert_eq!(matching(node, &["a", "b"]), [database]);
+        assert_eq!(matching(node, &["a"]), []);
+        assert_eq!(matching(database, &[]), [database]);
+    }
+}

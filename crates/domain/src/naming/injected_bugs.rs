@@ -1,0 +1,95 @@
+//! Injected bugs, enabled one at a time. A test checks that the simulation detects each of them; otherwise a passing
+//! simulation would prove little. Some can also be compiled into a server for black-box tests ([`crate::seeded`]).
+
+/// A bug that can be injected into the service registry for testing.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Bug {
+    /// The timestamp of a service is the current time, even if its last timestamp was higher.
+    StampsDoNotRise,
+    /// A heartbeat renews this node's instance record even if a record with a higher timestamp hides it.
+    BeatStaysBelow,
+    /// A timer that marks an instance unhealthy allocates a new timestamp, which only client operations may
+    /// do.
+    TimerDrawsStamp,
+    /// A deregistration removes this node's instance records but writes no tombstone.
+    NoTombstone,
+    /// A tombstone is dropped after two seconds, even if some members have not received it.
+    TombstoneForgotten,
+    /// Records of an unreachable node are dropped immediately, without a grace period.
+    NoGrace,
+    /// Records of an unreachable node are never dropped.
+    GraceNeverEnds,
+    /// The digest still includes removed records.
+    RemovedStaysInDigest,
+    /// A restarted node does not fetch the instance records of its previous run.
+    OwnBootIgnored,
+    /// A starting node serves reads before it has loaded the registry.
+    NoLoad,
+    /// When a connection ends, other connections' records of the same instances are removed too.
+    DisconnectTakesAll,
+    /// An unhealthy instance stays unhealthy when its heartbeats resume.
+    NoRevival,
+    /// When another node becomes responsible for a service, the deadlines of its instances are not extended.
+    NoFreshDeadline,
+    /// Removals are not sent to peers.
+    RemovalsAreNotSent,
+    /// This node does not send the timestamps of its service views to peers.
+    StampsAreKept,
+    /// A node that starts while its peers wait for their clients to reconnect does not wait with them.
+    NoCommonWait,
+    /// Records of a failed node are dropped after the grace period even if their clients are reconnecting.
+    NothingTakenOver,
+}
+
+impl Bug {
+    /// All bugs.
+    #[cfg(test)]
+    pub(crate) const ALL: [Bug; 17] = [
+        Bug::StampsDoNotRise,
+        Bug::BeatStaysBelow,
+        Bug::TimerDrawsStamp,
+        Bug::NoTombstone,
+        Bug::TombstoneForgotten,
+        Bug::NoGrace,
+        Bug::GraceNeverEnds,
+        Bug::RemovedStaysInDigest,
+        Bug::OwnBootIgnored,
+        Bug::NoLoad,
+        Bug::DisconnectTakesAll,
+        Bug::NoRevival,
+        Bug::NoFreshDeadline,
+        Bug::RemovalsAreNotSent,
+        Bug::StampsAreKept,
+        Bug::NoCommonWait,
+        Bug::NothingTakenOver,
+    ];
+}
+
+#[cfg(test)]
+std::thread_local! {
+    static ENABLED_BUG: std::cell::Cell<Option<Bug>> = const { std::cell::Cell::new(None) };
+}
+
+/// Enables a bug in this thread; `None` disables it.
+#[cfg(test)]
+pub(crate) fn set_enabled_bug(bug: Option<Bug>) {
+    ENABLED_BUG.set(bug);
+}
+
+/// True if a test has enabled this bug in this thread.
+#[cfg(test)]
+pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
+    ENABLED_BUG.get() == Some(bug)
+}
+
+/// Returns false unless the server was built with this injected bug.
+#[cfg(not(test))]
+pub(crate) fn is_bug_enabled(bug: Bug) -> bool {
+    use crate::seeded;
+    match bug {
+        Bug::DisconnectTakesAll => seeded::is_enabled(seeded::Bug::OneTakesAll),
+        Bug::NoGrace => seeded::is_enabled(seeded::Bug::NoGrace),
+        Bug::GraceNeverEnds => seeded::is_enabled(seeded::Bug::DeadStay),
+        _ => false,
+    }
+}

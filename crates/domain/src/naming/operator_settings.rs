@@ -1,0 +1,221 @@
+//! Operator settings for services, clusters and instances. They are stored separately from client registrations and are
+//! replicated through the log.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::model::Endpoint;
+
+use super::instance::{Instance, Metadata};
+
+/// Settings of a service.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct ServiceMetadata {
+    /// Whether the instances of the service are ephemeral.
+    pub ephemeral: bool,
+    /// Protection threshold: if the share of healthy instances (0 to 1) is at or below this value, all
+    /// instances are shown as healthy. 0 disables it.
+    pub protect_threshold: f64,
+    /// The selector as JSON. Only `none` has an effect, because the server does not know the labels of clients.
+    pub selector: Box<str>,
+    /// Metadata set by the operator.
+    pub metadata: Metadata,
+    /// True from an import until the service gets its first instance. Until then, the settings are kept even though the
+    /// service is empty.
+    pub awaits_instances: bool,
+}
+
+/// Settings of a cluster of a service.
+#[derive(Clone, Debug, PartialEq)]
+pub struct ClusterMetadata {
+    /// Port for health checks; ignored if `use_instance_port` is true.
+    pub check_port: u16,
+    /// If true, health checks use the port of the instance.
+    pub use_instance_port: bool,
+    /// The health checker as its JSON text.
+    pub checker: Box<str>,
+    /// Metadata set by the operator.
+    pub metadata: Metadata,
+}
+
+/// Operator overrides for an instance. They take precedence over the client's registration and survive re-registration.
+/// `None` keeps the client's value.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct InstanceOverride {
+    /// Replaces the client's weight.
+    pub weight: Option<f64>,
+    /// Replaces the client's `enabled`.
+    pub enabled: Option<bool>,
+    /// Merged into the client's metadata, and takes precedence for the same key (Nacos 2.5
+    /// `InstanceUtil.updateInstanceMetadata`). Other keys that a later version of the client adds remain visible.
+    pub metadata: Metadata,
+    /// Expiry of the `enabled` override, as Unix time in milliseconds; `None` if it lasts until an operator changes it.
+    pub until_ms: Option<i64>,
+    /// Keys of the client's metadata that are hidden from readers. (Nacos 2.5 reports them as removed but still returns
+    /// them.)
+    pub hidden: BTreeSet<Box<str>>,
+}
+
+impl InstanceOverride {
+    /// The instance as readers see it, with these settings applied.
+    pub fn apply_to_instance(&self, instance: &Arc<Instance>) -> Arc<Instance> {
+        if *self == InstanceOverride::default() {
+            return Arc::clone(instance);
+        }
+        Arc::new(Instance {
+            weight: self.weight.unwrap_or(instance.weight),
+            enabled: self.enabled.unwrap_or(instance.enabled),
+            metadata: self.merged_metadata(&instance.metadata),
+        })
+    }
+
+    fn merged_metadata(&self, clients: &Metadata) -> Metadata {
+        if self.metadata.is_empty() && self.hidden.is_empty() {
+            return clients.clone();
+        }
+        let shown = clients.iter().filter(|(name, _)| !self.hidden.contains(*name));
+        shown.chain(self.metadata.iter()).collect()
+    }
+
+    /// Returns these overrides with a patch applied.
+    pub fn with_patch(&self, patch: &OverridePatch) -> InstanceOverride {
+        let mut hidden = self.hidden.clone();
+        let metadata = match &patch.metadata {
+            MetadataPatch::Keep => self.metadata.clone(),
+            MetadataPatch::Set(metadata) => {
+                hidden.clear();
+                metadata.clone()
+            }
+            MetadataPatch::Merge(metadata) => {
+                hidden.retain(|name| metadata.get(name).is_none());
+                self.metadata.iter().chain(metadata.iter()).collect()
+            }
+            MetadataPatch::Remove(names) => {
+                hidden.extend(names.iter().cloned());
+                let kept = self.metadata.iter().filter(|(name, _)| !names.contains(*name));
+                kept.collect()
+            }
+        };
+        InstanceOverride {
+            weight: patch.weight.or(self.weight),
+            enabled: patch.enabled.or(self.enabled),
+            until_ms: if patch.enabled.is_some() {
+                patch.until_ms
+            } else {
+                self.until_ms
+            },
+            metadata,
+            hidden,
+        }
+    }
+
+    /// Total length of all keys and values, in bytes.
+    pub fn metadata_bytes(&self) -> usize {
+        let pairs = self.metadata.iter().map(|(name, value)| name.len() + value.len());
+        pairs.sum::<usize>() + self.hidden.iter().map(|name| name.len()).sum::<usize>()
+    }
+}
+
+/// A change to the settings of an instance. `None` leaves a setting as it is.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct OverridePatch {
+    /// The new weight.
+    pub weight: Option<f64>,
+    /// The new value of `enabled`.
+    pub enabled: Option<bool>,
+    /// Expiry of the `enabled` override, as Unix time in milliseconds.
+    pub until_ms: Option<i64>,
+    /// The patch applies only if the current override has expired by this Unix time in milliseconds.
+    pub if_expired_by_ms: Option<i64>,
+    /// The change to the metadata.
+    pub metadata: MetadataPatch,
+}
+
+/// A change to the metadata that operators have set for an instance.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub enum MetadataPatch {
+    /// No change.
+    #[default]
+    Keep,
+    /// Replaces the metadata and unhides all keys.
+    Set(Metadata),
+    /// Adds these keys or replaces their values.
+    Merge(Metadata),
+    /// Hides these keys from readers, whether the client or an operator set them.
+    Remove(BTreeSet<Box<str>>),
+}
+
+/// All settings of a service, its clusters and its instances.
+#[derive(Clone, Debug, Default, PartialEq)]
+pub struct OperatorSettings {
+    /// Settings of the service; `None` if it was created implicitly by a registration.
+    pub service: Option<ServiceMetadata>,
+    /// Settings of its clusters, by name.
+    pub clusters: BTreeMap<Arc<str>, ClusterMetadata>,
+    /// Settings of its instances.
+    pub instances: BTreeMap<Endpoint, InstanceOverride>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn names(names: &[&str]) -> BTreeSet<Box<str>> {
+        names.iter().map(|name| Box::from(*name)).collect()
+    }
+
+    #[test]
+    fn metadata_overrides_client_values_per_key() {
+        let instance = Arc::new(Instance {
+            metadata: [("a", "1"), ("b", "2")].into_iter().collect(),
+            ..Instance::default()
+        });
+        let seen = |set: &InstanceOverride| {
+            let over = set.apply_to_instance(&instance);
+            over.metadata
+                .iter()
+                .map(|(name, value)| format!("{name}={value}"))
+                .collect::<Vec<_>>()
+        };
+        let plain = InstanceOverride::default();
+        let patch = |metadata| OverridePatch {
+            metadata,
+            ..OverridePatch::default()
+        };
+        let merged = plain.with_patch(&patch(MetadataPatch::Merge(
+            [("b", "3"), ("c", "4")].into_iter().collect(),
+        )));
+        assert_eq!(seen(&merged), ["a=1", "b=3", "c=4"]);
+        let less = merged.with_patch(&patch(MetadataPatch::Remove(names(&["a", "c"]))));
+        assert_eq!(seen(&less), ["b=3"]);
+        let again = less.with_patch(&patch(MetadataPatch::Merge([("a", "5")].into_iter().collect())));
+        assert_eq!(seen(&again), ["a=5", "b=3"]);
+        assert_eq!(again.hidden, names(&["c"]));
+        let set = less.with_patch(&patch(MetadataPatch::Set([("d", "6")].into_iter().collect())));
+        assert_eq!(seen(&set), ["a=1", "b=2", "d=6"]);
+        assert_eq!(set.metadata_bytes(), 2);
+    }
+
+    #[test]
+    fn patch_preserves_unspecified_fields() {
+        let set = InstanceOverride::default().with_patch(&OverridePatch {
+            weight: Some(3.0),
+            enabled: Some(false),
+            until_ms: Some(9),
+            ..OverridePatch::default()
+        });
+        let next = set.with_patch(&OverridePatch {
+            weight: Some(4.0),
+            ..OverridePatch::default()
+        });
+        assert_eq!(
+            (next.weight, next.enabled, next.until_ms),
+            (Some(4.0), Some(false), Some(9))
+        );
+        let back = next.with_patch(&OverridePatch {
+            enabled: Some(true),
+            ..OverridePatch::default()
+        });
+        assert_eq!((back.enabled, back.until_ms), (Some(true), None));
+    }
+}

@@ -1,0 +1,355 @@
+//! Keeps the instances of clients that reconnect after their node was lost.
+//!
+//! The records of a failed node are kept for a grace period and then dropped. Some SDKs take longer to
+//! re-register: some check for state to restore only every 30 s, and others first restore all subscriptions
+//! one by one. Their instances must stay visible during that time, so the node to which such a client
+//! reconnects adopts its records.
+//!
+//! 1. *Matching.* A record identifies its client by a connection ID, `<ms>_<address>_<port>`. Only the address survives
+//!    a reconnect, so the records of all clients at an address are kept while any of them is reconnecting.
+//! 2. *Reconnect window.* A client counts as reconnecting for [`RECONNECT_WINDOW_MS`] after it connects. Each subscription or
+//!    registration shows that it is still restoring its state, and extends the window to at least [`RESTORE_GAP_MAX_MS`] from
+//!    then.
+//! 3. *Adoption.* Shortly before the grace period ends, the node copies the failed node's records of
+//!    reconnecting clients into its own records, which are replicated as usual. Adopted records keep their
+//!    timestamps, so readers see no change, and any later report from the client has a higher timestamp and
+//!    overrides them.
+//! 4. *Release.* An adopted record is dropped after any node reports a newer record of the instance, usually because
+//!    the client re-registered it. All adopted records for an address are dropped when no client at that address is
+//!    reconnecting, and at the latest after [`ADOPTION_MAX_MS`].
+//!
+//! The node can also [hold](Registry::retain_connection_instances) the records of one of its own closed connections. Newer records replace
+//! them in the same way, but the caller decides when to release them.
+
+use std::collections::{HashMap, HashSet};
+use std::sync::Arc;
+
+use crate::model::{Endpoint, ServiceKey};
+
+use super::injected_bugs::{Bug, is_bug_enabled};
+use super::changes::BUCKET_COUNT;
+use super::record::{Origin, Owner, Record, RecordBody};
+use super::registry::Registry;
+use super::service::Entry;
+use super::timestamp::Timestamp;
+
+/// How long a client counts as reconnecting after it connects, in milliseconds. SDKs check for state to restore every 3
+/// to 30 s.
+const RECONNECT_WINDOW_MS: u64 = 45_000;
+/// Maximum expected interval between two requests of a client that is restoring its subscriptions, in
+/// milliseconds.
+const RESTORE_GAP_MAX_MS: u64 = 15_000;
+/// Maximum time for which records are kept for reconnecting clients, in milliseconds. Together with the preceding grace
+/// period, this is three minutes, as in Nacos.
+const ADOPTION_MAX_MS: u64 = 150_000;
+/// A client also counts as reconnecting if it connected up to this many milliseconds before its previous node
+/// was last seen. A node that shuts down disconnects its clients first.
+const EARLY_RECONNECT_MS: u64 = 10_000;
+/// How long an adopted record is kept after another node reports a newer one, in milliseconds. Otherwise peers could
+/// receive the removal before the newer record, and show no instance in between.
+const SUPERSEDED_GRACE_MS: u64 = 2_000;
+/// Interval between scans for expired records, in milliseconds.
+const SWEEP_INTERVAL_MS: u64 = 1_000;
+/// Maximum number of entries that are visited under one lock. Each takes about 0.1 µs.
+const SCAN_BATCH_SIZE: usize = 20_000;
+/// Maximum number of instance records that are adopted or dropped in one call. Each takes about 3 µs.
+const ADOPTION_BATCH_SIZE: usize = 1_000;
+/// When the registry is at its memory limit, a node that owns this many instance records adopts no more, to
+/// leave space for its own clients.
+const OWN_RECORDS_MAX: usize = 500_000;
+/// Time that a recovered node needs to resend its instance records after it was considered lost, in
+/// milliseconds.
+const RECOVERY_RESYNC_MS: u64 = 10_000;
+
+/// Reconnecting clients and the instance records that are kept for them.
+#[derive(Debug, Default)]
+pub(super) struct ReconnectTracker {
+    /// Addresses from which clients have connected recently.
+    addresses: HashMap<Box<str>, ReconnectWindow>,
+    /// Total number of connections so far. If it has changed since the instance records of a failed node were
+    /// scanned, they must be scanned again.
+    connect_count: u64,
+    /// Connections of failed nodes whose instances this node keeps until their clients re-register.
+    adopted: HashMap<Arc<str>, AdoptedConnection>,
+    /// Closed connections of this node whose instance records are retained.
+    retained: HashSet<Arc<str>>,
+    /// Progress of the scan through the instance records of each failed node.
+    scans: HashMap<Origin, FailedNodeScanProgress>,
+    /// Instances for which another node has reported a newer record, with the time at which their adopted records are
+    /// dropped.
+    superseded: HashMap<(ServiceKey, Endpoint), u64>,
+    swept_ms: u64,
+}
+
+/// The period during which the clients at one IP address count as reconnecting.
+#[derive(Debug)]
+struct ReconnectWindow {
+    /// Monotonic time of the latest connection, in milliseconds.
+    connected_ms: u64,
+    /// Monotonic time at which the reconnect window ends, in milliseconds.
+    until_ms: u64,
+}
+
+/// The instances of a connection to a failed node, kept by this node until the client re-registers.
+#[derive(Debug)]
+struct AdoptedConnection {
+    /// The unreachable node that owned the instance records.
+    lost: Origin,
+    /// Monotonic deadline for dropping the instance records, in milliseconds.
+    until_ms: u64,
+}
+
+/// Progress of a scan through the instance records of an unreachable node.
+#[derive(Debug)]
+struct FailedNodeScanProgress {
+    bucket: usize,
+    /// Value of [`ReconnectTracker::connect_count`] when the scan started.
+    connect_count: u64,
+}
+
+fn address_from_connection_id(connection: &str) -> Option<&str> {
+    let (_, rest) = connection.split_once('_')?;
+    Some(rest.rsplit_once('_')?.0)
+}
+
+impl Registry {
+    /// Records that a client has connected, possibly after losing its previous node.
+    pub fn on_client_connected(&mut self, now_ms: u64, connection: &str) {
+        let Some(address) = address_from_connection_id(connection) else {
+            return;
+        };
+        self.reconnecting.connect_count += 1;
+        let until_ms = now_ms + RECONNECT_WINDOW_MS;
+        let known = ReconnectWindow {
+            connected_ms: now_ms,
+            until_ms,
+        };
+        self.reconnecting.addresses.insert(address.into(), known);
+    }
+
+    /// Records that a client has subscribed to a service or registered an instance.
+    pub fn extend_reconnect_window(&mut self, now_ms: u64, connection: &str) {
+        let addresses = &mut self.reconnecting.addresses;
+        if let Some(known) =
+            address_from_connection_id(connection).and_then(|address| addresses.get_mut(address))
+        {
+            known.until_ms = known.until_ms.max(now_ms + RESTORE_GAP_MAX_MS);
+        }
+    }
+
+    /// Returns the number of connections whose instances this node keeps for reconnecting clients.
+    pub fn adopted_connection_count(&self) -> usize {
+        self.reconnecting.adopted.len() + self.reconnecting.retained.len()
+    }
+
+    /// Retains the instances of a closed connection until each is registered again or
+    /// [`Registry::remove_retained_instance_batch`] is called.
+    pub fn retain_connection_instances(&mut self, now_ms: u64, connection: &Arc<str>) {
+        let Some(records) = self.connections.get(connection) else {
+            return;
+        };
+        let keys = records
+            .iter()
+            .take(ADOPTION_BATCH_SIZE)
+            .filter_map(|id| self.own.get(*id));
+        let keys: Vec<_> = keys.cloned().collect();
+        self.reconnecting.retained.insert(Arc::clone(connection));
+        // The client may have re-registered before its old connection was detected as closed.
+        for key in keys {
+            self.supersede_retained_record(now_ms, &key.service, &key.endpoint);
+        }
+    }
+
+    /// Removes one batch of the instances retained for a closed connection. Returns true if more remain.
+    pub fn remove_retained_instance_batch(&mut self, now_ms: u64, connection: &Arc<str>) -> bool {
+        let has_more = self.disconnect_incrementally(now_ms, connection, ADOPTION_BATCH_SIZE);
+        if !has_more {
+            self.reconnecting.retained.remove(connection);
+        }
+        has_more
+    }
+
+    /// True if an instance is listed only because this node retains it for a closed connection.
+    pub fn is_instance_retained(&self, service: &ServiceKey, endpoint: &Endpoint) -> bool {
+        let winner = self.instance_entry(service, endpoint).and_then(Entry::winning_record);
+        winner.is_some_and(
+            |record| matches!(&record.owner, Owner::Connection(id) if self.reconnecting.retained.contains(id)),
+        )
+    }
+
+    /// Adopts the instance records of a failed node that belong to clients reconnecting to this node.
+    /// `heard_ms` is the time of the last contact with the failed node, or 0 for never. The work is
+    /// incremental, so call this repeatedly until the records of the failed node are dropped.
+    pub fn adopt_failed_node_instances(&mut self, now_ms: u64, lost: Origin, heard_ms: u64) {
+        if is_bug_enabled(Bug::NothingTakenOver) {
+            return;
+        }
+        let connect_count = self.reconnecting.connect_count;
+        let first = FailedNodeScanProgress {
+            bucket: 0,
+            connect_count,
+        };
+        let scan = self.reconnecting.scans.entry(lost).or_insert(first);
+        if scan.bucket == BUCKET_COUNT {
+            if scan.connect_count == connect_count {
+                return;
+            }
+            *scan = FailedNodeScanProgress {
+                bucket: 0,
+                connect_count,
+            };
+        }
+        let (mut bucket, mut seen, mut found) = (scan.bucket, 0, Vec::new());
+        while bucket < BUCKET_COUNT && seen < SCAN_BATCH_SIZE && found.len() < ADOPTION_BATCH_SIZE {
+            for service in self.services.services_in_bucket(bucket) {
+                seen += service.entries.len();
+                let entries = service.entries.iter();
+                let wanted = entries.filter_map(|(endpoint, entry)| {
+                    let record = self.adoptable_record(now_ms, lost, heard_ms, entry)?;
+                    Some((service.key.clone(), endpoint.clone(), record.clone()))
+                });
+                found.extend(wanted);
+            }
+            bucket += 1;
+        }
+        if let Some(scan) = self.reconnecting.scans.get_mut(&lost) {
+            scan.bucket = bucket;
+        }
+        let room = self.remaining_capacity(OWN_RECORDS_MAX);
+        for (service, endpoint, record) in found.into_iter().take(room) {
+            if let Owner::Connection(id) = &record.owner {
+                let until_ms = now_ms + ADOPTION_MAX_MS;
+                let kept = AdoptedConnection { lost, until_ms };
+                self.reconnecting.adopted.entry(Arc::clone(id)).or_insert(kept);
+            }
+            self.write_local_record(
+                now_ms,
+                &service,
+                &endpoint,
+                &record.owner,
+                record.stamp,
+                record.body,
+            );
+        }
+    }
+
+    /// Records that an unreachable node has recovered and will resend the instance records of its clients.
+    pub fn on_node_recovered(&mut self, now_ms: u64, origin: Origin) {
+        let kept = self.reconnecting.adopted.values_mut();
+        for kept in kept.filter(|kept| kept.lost == origin) {
+            kept.until_ms = kept.until_ms.min(now_ms + RECOVERY_RESYNC_MS);
+        }
+    }
+
+    /// Returns the record of a failed node if it is the winning record of this instance and its client is
+    /// reconnecting.
+    fn adoptable_record<'a>(
+        &self,
+        now_ms: u64,
+        lost: Origin,
+        heard_ms: u64,
+        entry: &'a Entry,
+    ) -> Option<&'a Record> {
+        let record = entry.winning_record().filter(|record| record.origin == lost)?;
+        let (Owner::Connection(id), RecordBody::Live { .. }) = (&record.owner, &record.body) else {
+            return None;
+        };
+        let address = self.reconnecting.addresses.get(address_from_connection_id(id)?)?;
+        let comes_back = address.until_ms > now_ms && address.connected_ms + EARLY_RECONNECT_MS >= heard_ms;
+        let is_new = entry.record(self.local_origin, &record.owner).is_none();
+        (comes_back && is_new).then_some(record)
+    }
+
+    /// Drops adopted records whose clients have re-registered or are no longer reconnecting.
+    pub(super) fn expire_adopted_records(&mut self, now_ms: u64) {
+        if now_ms < self.reconnecting.swept_ms + SWEEP_INTERVAL_MS {
+            return;
+        }
+        self.reconnecting.swept_ms = now_ms;
+        self.drop_superseded_records(now_ms);
+        let ReconnectTracker {
+            addresses,
+            adopted,
+            scans,
+            ..
+        } = &mut self.reconnecting;
+        addresses.retain(|_, address| address.until_ms > now_ms);
+        scans.retain(|lost, _| self.replicas.contains_key(lost));
+        let is_over = |id: &str, until_ms: u64| {
+            until_ms <= now_ms
+                || address_from_connection_id(id).is_none_or(|address| !addresses.contains_key(address))
+        };
+        let over = adopted
+            .iter()
+            .filter(|(id, adopted)| is_over(id, adopted.until_ms));
+        let over: Vec<Arc<str>> = over
+            .map(|(id, _)| Arc::clone(id))
+            .take(ADOPTION_BATCH_SIZE)
+            .collect();
+        for id in over {
+            if self.disconnect_incrementally(now_ms, &id, ADOPTION_BATCH_SIZE) {
+                return;
+            }
+            self.reconnecting.adopted.remove(&id);
+        }
+    }
+
+    /// Whether this node keeps the instance record for a reconnecting client.
+    pub(super) fn is_retained_for_reconnect(&self, record: &Record) -> bool {
+        let Owner::Connection(id) = &record.owner else {
+            return false;
+        };
+        record.origin == self.local_origin
+            && (self.reconnecting.adopted.contains_key(id) || self.reconnecting.retained.contains(id))
+    }
+
+    /// Drops a retained record after any node has reported a newer record of the instance.
+    pub(super) fn supersede_retained_record(
+        &mut self,
+        now_ms: u64,
+        service: &ServiceKey,
+        endpoint: &Endpoint,
+    ) {
+        if self.reconnecting.adopted.is_empty() && self.reconnecting.retained.is_empty() {
+            return;
+        }
+        let (old, is_ours) = self.superseded_record_owners(service, endpoint);
+        if is_ours {
+            // Peers receive the newer record first, since it is in the same stream.
+            for owner in old {
+                self.remove_local_record(now_ms, service, endpoint, &owner);
+            }
+        } else if !old.is_empty() {
+            let place = (service.clone(), endpoint.clone());
+            let due_ms = now_ms + SUPERSEDED_GRACE_MS;
+            self.reconnecting.superseded.entry(place).or_insert(due_ms);
+        }
+    }
+
+    fn drop_superseded_records(&mut self, now_ms: u64) {
+        let due = self
+            .reconnecting
+            .superseded
+            .extract_if(|_, due_ms| *due_ms <= now_ms);
+        let due: Vec<_> = due.take(ADOPTION_BATCH_SIZE).map(|(place, _)| place).collect();
+        for (service, endpoint) in due {
+            for owner in self.superseded_record_owners(&service, &endpoint).0 {
+                self.remove_local_record(now_ms, &service, &endpoint, &owner);
+            }
+        }
+    }
+
+    /// Returns the owners of the retained records of an instance that are older than its newest record, and
+    /// whether this node owns the newest record.
+    fn superseded_record_owners(&self, service: &ServiceKey, endpoint: &Endpoint) -> (Vec<Owner>, bool) {
+        let Some(entry) = self.instance_entry(service, endpoint) else {
+            return (Vec::new(), false);
+        };
+        let newest: Timestamp = entry.highest_timestamp();
+        let is_ours = |record: &Record| record.stamp == newest && record.origin == self.local_origin;
+        let kept = entry.records.iter().filter(|record| self.is_retained_for_reconnect(record));
+        let old = kept.filter(|record| record.stamp < newest);
+        let owners = old.map(|record| record.owner.clone()).collect();
+        (owners, entry.records.iter().any(is_ours))
+    }
+}

@@ -1,0 +1,205 @@
+//! The changes in a proposal, and the base version of each.
+
+use bytes::Bytes;
+use serde::{Deserialize, Serialize};
+
+use super::attributes::{self, AttributeValues};
+use super::{Proposal, Rules, is_default};
+use crate::access::Resource;
+use crate::ai::resource::{AiResourceWrite, Key, Kind};
+use crate::config::batch::{Step, StepChange, StepPrecondition, StoredConfigVersions};
+use crate::model::{Attributes, ConfigKey, Md5, NamespaceId};
+
+/// A proposed change of a config, prompt or skill.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+#[serde(rename_all = "camelCase", default)]
+pub struct ProposedChange {
+    /// Namespace of the config; `public` for the default one.
+    pub namespace_id: String,
+    /// Group of the config, or `prompt` or `skill`.
+    pub group_name: String,
+    /// Data ID of the config, or the name of the prompt or skill.
+    pub data_id: String,
+    /// Name of the gray version; empty for the stable version.
+    pub gray_name: String,
+    /// MD5 of the config content that the proposed change is based on; empty if there was none.
+    pub old_md5: String,
+    /// MD5 of the proposed content; empty for a removal.
+    pub new_md5: String,
+    /// MD5 of the config attributes that the proposed change is based on; empty if they are not checked.
+    /// Requires feature level 4.
+    #[serde(skip_serializing_if = "is_default")]
+    pub old_attributes: String,
+    /// ID of the earlier scheduled proposal whose content has become the base of this change; 0 for none.
+    #[serde(skip_serializing_if = "is_default")]
+    pub after: u64,
+    /// For a prompt or a skill: the revision that the proposed change is based on.
+    #[serde(skip_serializing_if = "is_default")]
+    pub resource_revision: Option<u64>,
+    /// Set if the proposed change comes from the AI registry: the MCP server or agent whose permission
+    /// applies to this config.
+    #[serde(skip_serializing_if = "is_default")]
+    pub subject: Option<String>,
+}
+
+/// A currently published version of a config.
+#[derive(Clone, Debug)]
+pub struct PublishedVersion {
+    /// MD5 of the content.
+    pub md5: Md5,
+    /// The published config content.
+    pub content: Bytes,
+    /// Attributes of the version.
+    pub attributes: Attributes,
+    /// The attributes and the gray rule, by name.
+    pub(super) values: AttributeValues,
+}
+
+impl PublishedVersion {
+    /// The gray version with this name, or the stable version for an empty name.
+    pub fn from_stored_versions(stored: &StoredConfigVersions, gray_name: &str) -> Option<PublishedVersion> {
+        let live = |md5, content: &Bytes, all: &Attributes, rule| PublishedVersion {
+            md5,
+            content: content.clone(),
+            attributes: all.clone(),
+            values: attributes::attribute_values(all, rule),
+        };
+        if gray_name.is_empty() {
+            let entry = stored.formal.as_ref()?;
+            return Some(live(entry.md5, &entry.content, &entry.attributes, None));
+        }
+        let gray = stored.grays.by_name(gray_name)?;
+        Some(live(gray.md5, &gray.content, &gray.attributes, Some(&gray.rule)))
+    }
+
+    /// MD5 of the attributes. It is stored with proposals, so its definition is part of the Raft log format.
+    pub fn attributes_md5(&self) -> String {
+        let fields = self
+            .values
+            .iter()
+            .map(|(_, value)| format!("{}:{value}", value.len()));
+        Md5::of(fields.collect::<String>().as_bytes()).to_string()
+    }
+}
+
+impl ProposedChange {
+    /// Describes the proposed change of a config.
+    pub fn from_batch_step(step: &Step) -> ProposedChange {
+        let key = step.key();
+        ProposedChange {
+            namespace_id: key.public_namespace().to_owned(),
+            group_name: key.group().to_owned(),
+            data_id: key.data_id().to_owned(),
+            gray_name: step.gray_name().unwrap_or_default().to_owned(),
+            old_md5: match step.expected {
+                StepPrecondition::Content(md5) => md5.to_string(),
+                StepPrecondition::Any | StepPrecondition::Absent => String::new(),
+            },
+            new_md5: match &step.change {
+                StepChange::Publish(publish) => publish.md5.to_string(),
+                StepChange::Remove(_) => String::new(),
+            },
+            ..ProposedChange::default()
+        }
+    }
+
+    /// Describes the proposed change of a prompt or a skill. The new MD5 is derived from the MD5s of its
+    /// versions.
+    pub fn from_ai_resource_write(put: &AiResourceWrite) -> ProposedChange {
+        let new_md5 = put.resource.as_ref().map(|resource| {
+            let versions = resource.versions.iter().map(|version| version.md5.to_string());
+            Md5::of(versions.collect::<String>().as_bytes()).to_string()
+        });
+        ProposedChange {
+            namespace_id: put.key.namespace.as_public_str().to_owned(),
+            group_name: put.key.kind.as_str().to_owned(),
+            data_id: put.key.name.to_string(),
+            new_md5: new_md5.unwrap_or_default(),
+            resource_revision: Some(put.expected),
+            ..ProposedChange::default()
+        }
+    }
+
+    /// Returns the key of the changed config.
+    pub fn key(&self) -> ConfigKey {
+        ConfigKey::new(&self.namespace(), &self.group_name, &self.data_id)
+    }
+
+    /// Namespace of the proposed change.
+    pub fn namespace(&self) -> NamespaceId {
+        NamespaceId::new(&self.namespace_id)
+    }
+
+    /// The key of the prompt or skill; `None` for a config.
+    pub fn ai_resource_key(&self) -> Option<Key> {
+        let kind = self.resource_revision.and(Kind::parse(&self.group_name))?;
+        Some(Key {
+            kind,
+            namespace: self.namespace(),
+            name: self.data_id.as_str().into(),
+        })
+    }
+
+    /// Calls `ask` with the resource that permissions are checked against.
+    pub fn with_permission_resource<Answer>(&self, ask: impl FnOnce(&Resource<'_>) -> Answer) -> Answer {
+        match (self.ai_resource_key(), &self.subject) {
+            (Some(key), _) => ask(&Resource::for_ai_resource(&key.namespace, Some(&key.name))),
+            (None, Some(name)) => ask(&Resource::for_ai_resource(&self.namespace(), Some(name))),
+            (None, None) => ask(&Resource::config(&self.key())),
+        }
+    }
+
+    /// Number of approvals that this proposed change requires.
+    pub(super) fn required_approvals(&self, rules: &Rules) -> u32 {
+        match self.ai_resource_key() {
+            Some(key) => rules.required_approvals_for_resource(&key),
+            None => rules.required_approvals(&self.key()),
+        }
+    }
+
+    /// Whether both changes target the same version of a config, or the same prompt or skill.
+    pub fn has_same_target(&self, other: &ProposedChange) -> bool {
+        self.data_id == other.data_id
+            && self.group_name == other.group_name
+            && self.namespace_id == other.namespace_id
+            && self.gray_name == other.gray_name
+            && self.resource_revision.is_some() == other.resource_revision.is_some()
+    }
+
+    /// Whether the config still has the attributes that the proposed change is based on.
+    pub fn base_attributes_match(&self, live: Option<&PublishedVersion>) -> bool {
+        self.old_attributes.is_empty() || live.is_none_or(|live| live.attributes_md5() == self.old_attributes)
+    }
+
+    /// Whether the config still has the content and the attributes that the proposed change is based on.
+    pub fn base_version_matches(&self, live: Option<&PublishedVersion>) -> bool {
+        live.map(|live| live.md5) == Md5::from_hex(&self.old_md5) && self.base_attributes_match(live)
+    }
+
+    /// Whether this proposed change builds on an earlier one: both have the same base version, or this one is
+    /// based on the other's content.
+    pub fn depends_on_change(&self, earlier: &ProposedChange) -> bool {
+        let attributes = [&self.old_attributes, &earlier.old_attributes];
+        let is_alike = attributes[0] == attributes[1] || attributes.iter().any(|md5| md5.is_empty());
+        self.resource_revision.is_none()
+            && self.has_same_target(earlier)
+            && is_alike
+            && [&earlier.old_md5, &earlier.new_md5].contains(&&self.old_md5)
+    }
+}
+
+impl Proposal {
+    /// Whether the proposal has a target in common with any of these changes.
+    pub fn has_common_target(&self, others: &[ProposedChange]) -> bool {
+        self.configs
+            .iter()
+            .any(|own| others.iter().any(|other| own.has_same_target(other)))
+    }
+
+    /// Whether both proposals are scheduled, and this one is published first.
+    pub fn is_scheduled_earlier(&self, other: &Proposal) -> bool {
+        let times = self.scheduled_time_ms().zip(other.scheduled_time_ms());
+        times.is_some_and(|(own, others)| (own, self.id) < (others, other.id))
+    }
+}

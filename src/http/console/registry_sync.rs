@@ -1,0 +1,225 @@
+//! Routes for syncing with a remote registry.
+
+use std::sync::Arc;
+
+use migration::last_synced::LastSyncedJson;
+use serde::Serialize;
+
+use crate::http::handler_output::HandlerOutput;
+use crate::http::routes::{Call, Route, rows};
+use crate::service::follow::finish::RemainingClient;
+use crate::service::follow::{Side, SyncOptions, SyncPhase, SyncTask};
+use domain::follow::RegistryId;
+use domain::model::NamespaceId;
+use engine::error::{Error, Result};
+
+#[rustfmt::skip]
+pub(super) static ROWS: &[Route] = rows! {
+    Get    "/v3/console/rnacos/follow"           Operator      Log V3 get_sync_status;
+    Post   "/v3/console/rnacos/follow"           OperatorWrite Leader V3 start_sync;
+    Put    "/v3/console/rnacos/follow"           OperatorWrite Leader V3 apply_sync_action;
+    Delete "/v3/console/rnacos/follow"           OperatorWrite Leader V3 finish_sync;
+    Get    "/v3/console/rnacos/follow/base"      Operator      Log V3 get_last_synced_state;
+    Post   "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 store_last_synced_state;
+    Put    "/v3/console/rnacos/follow/base"      OperatorWrite Leader V3 merge_last_synced_states;
+    Post   "/v3/console/rnacos/follow/plan"      OperatorWrite Leader V3 preview_sync;
+    Get    "/v3/console/rnacos/follow/remaining" Operator      Log V3 list_unmigrated_clients;
+    Get    "/v3/console/rnacos/follow/site"      Operator      Log V3 get_replication_info;
+};
+
+/// Maximum size of a request that writes the last-synced state of configs and instances.
+const SYNC_BASE_BYTES_MAX: usize = 4 << 20;
+
+/// Returns the registry sync task and its progress; `null` if there is none.
+fn get_sync_status(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply_blocking(|services| services.migration.follow.status())
+}
+
+/// Returns the last-synced state of each config and instance, as a list of [`LastSyncedJson`]s.
+fn get_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply_blocking(|services| {
+        let base = services.migration.follow.last_synced_state()?;
+        Ok(Vec::from_iter(
+            base.iter()
+                .map(|it| LastSyncedJson::new(&it.key, Some(it.md5s), it.registry)),
+        ))
+    })
+}
+
+/// Updates the last-synced state of configs and instances. The body is a JSON list of [`LastSyncedJson`]s, which are
+/// stored or removed.
+fn store_last_synced_state(call: Call<'_>) -> Result<HandlerOutput> {
+    if call.request.body.len() > SYNC_BASE_BYTES_MAX {
+        return Err(Error::Invalid(format!(
+            "the request body is larger than {SYNC_BASE_BYTES_MAX} bytes: send the entries in batches"
+        )));
+    }
+    let invalid = |reason: &dyn std::fmt::Display| {
+        Error::Invalid(format!("invalid list of last-synced state entries: {reason}"))
+    };
+    let rows: Vec<LastSyncedJson> = serde_json::from_slice(&call.request.body).map_err(|error| invalid(&error))?;
+    let entries = rows
+        .iter()
+        .map(|row| row.parse().map_err(|reason| invalid(&reason)));
+    let (entries, services) = (entries.collect::<Result<_>>()?, Arc::clone(call.services));
+    call.await_and_reply_success(
+        async move { services.migration.follow.store_last_synced_state(entries).await },
+        true,
+    )
+}
+
+/// Reassigns the last-synced state recorded for the comma-separated registry IDs in `aliases` to the registry
+/// at the address `source`.
+fn merge_last_synced_states(call: Call<'_>) -> Result<HandlerOutput> {
+    let registry = RegistryId::from_address(
+        call.params
+            .get("source")
+            .ok_or(Error::missing_parameter("source"))?,
+    );
+    let aliases = call
+        .params
+        .get("aliases")
+        .ok_or(Error::missing_parameter("aliases"))?;
+    let aliases: Option<Vec<_>> = aliases.split(',').map(RegistryId::from_hex).collect();
+    let aliases =
+        aliases.ok_or_else(|| Error::Invalid("the parameter aliases contains an invalid registry ID".to_owned()))?;
+    let follow = Arc::clone(&call.services.migration.follow);
+    call.await_and_reply_success(async move { follow.merge_last_synced_states(&aliases, registry).await }, true)
+}
+
+/// Previews the initial writes of [`start_sync`] with the same parameters.
+fn preview_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
+    let parts = Arc::clone(&call.services.migration.sync_dependencies);
+    call.reply_async(parts.preview(task, options))
+}
+
+fn start_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let (task, options) = parse_sync_task(&call)?;
+    let (parts, caller) = (
+        Arc::clone(&call.services.migration.sync_dependencies),
+        call.caller(),
+    );
+    call.await_and_reply_success(
+        async move { parts.start_sync(task, options, &caller).await },
+        true,
+    )
+}
+
+/// Parses a registry sync task. `url` is required. Optional parameters: `remoteUser` and `remotePassword`;
+/// `decrypt`; `configs` (`theirs` or `ours`: the side that wins); comma-separated `namespaces`; `takeOver`
+/// (replace another cluster that is syncing with the registry); `ignoreBase` (ignore the state recorded by
+/// earlier imports, exports and syncs); `readOnly` (the remote registry is another rnacos cluster, and this
+/// cluster gets read-only replicas of the namespaces). `username` and `password` (version 0.3) are aliases
+/// for the remote credentials, and are also used to authenticate the request.
+fn parse_sync_task(call: &Call<'_>) -> Result<(SyncTask, SyncOptions)> {
+    let given = |name| call.params.get(name).map(str::trim).unwrap_or_default();
+    let url = given("url");
+    if url.is_empty() {
+        return Err(Error::missing_parameter("url"));
+    }
+    let conflict_winner = match given("configs") {
+        "" | "theirs" => Side::Remote,
+        "ours" => Side::Local,
+        other => {
+            let reason = format!("invalid value {other:?} for configs: expected `theirs` or `ours`");
+            return Err(Error::Invalid(reason));
+        }
+    };
+    let namespaces = given("namespaces").split(',').map(str::trim);
+    let either = |name, older| {
+        call.params
+            .get(name)
+            .or(call.params.get(older))
+            .unwrap_or_default()
+    };
+    let task = SyncTask {
+        url: url.into(),
+        user: either("remoteUser", "username").trim().into(),
+        password: either("remotePassword", "password").into(),
+        decrypts: call.params.flag("decrypt")?.unwrap_or(false),
+        conflict_winner,
+        namespaces: namespaces
+            .filter(|id| !id.is_empty())
+            .map(NamespaceId::new)
+            .collect(),
+        is_read_only: call.params.flag("readOnly")?.unwrap_or(false),
+        ..SyncTask::default()
+    };
+    let options = SyncOptions {
+        take_over: call.params.flag("takeOver")?.unwrap_or(false),
+        ignores_base: call.params.flag("ignoreBase")?.unwrap_or(false),
+    };
+    Ok((task, options))
+}
+
+/// Controls the registry sync. `action` is `pause`, `resume`, `confirm` (applies pending deletions) or
+/// `dismiss` (discards the config versions overwritten in conflicts).
+fn apply_sync_action(call: Call<'_>) -> Result<HandlerOutput> {
+    let action = call
+        .params
+        .get("action")
+        .ok_or(Error::missing_parameter("action"))?;
+    let action = action.trim().to_owned();
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.await_and_reply_success(
+        async move {
+            let follow = &services.migration.follow;
+            match &*action {
+                "pause" => follow.set_phase(SyncPhase::Paused, &caller).await,
+                "resume" => follow.set_phase(SyncPhase::Running, &caller).await,
+                "confirm" => follow.confirm_removals(&caller).await,
+                "dismiss" => follow.dismiss_conflicts().await,
+                other => Err(Error::Invalid(format!(
+                    "invalid action {other:?}: expected `pause`, `resume`, `confirm` or `dismiss`"
+                ))),
+            }
+        },
+        true,
+    )
+}
+
+/// Returns the information that another rnacos cluster needs before it replicates from this cluster.
+fn get_replication_info(call: Call<'_>) -> Result<HandlerOutput> {
+    call.reply(call.services.migration.follow.site_info())
+}
+
+/// The clients that still use the remote registry.
+fn list_unmigrated_clients(call: Call<'_>) -> Result<HandlerOutput> {
+    let services = Arc::clone(call.services);
+    call.reply_async(async move { services.migration.follow.remaining_clients().await })
+}
+
+/// The result of a request to end the sync with a remote registry.
+#[derive(Debug, Serialize)]
+#[cfg_attr(feature = "openapi", derive(schemars::JsonSchema))]
+pub(super) struct SyncEndJson {
+    done: bool,
+    /// Clients that still use the remote registry, which prevents ending the sync.
+    remaining: Vec<RemainingClient>,
+}
+
+/// Ends the registry sync. With `force`, even if clients still use the remote registry, the two registries
+/// differ, or the remote registry does not respond.
+fn finish_sync(call: Call<'_>) -> Result<HandlerOutput> {
+    let force = call.params.flag("force")?.unwrap_or(false);
+    let (services, caller) = (Arc::clone(call.services), call.caller());
+    call.reply_async(async move {
+        let remaining = match force {
+            true => Vec::new(),
+            false => services.migration.follow.finish_blockers().await?,
+        };
+        if remaining.is_empty() {
+            let phase = if force {
+                SyncPhase::Dropping
+            } else {
+                SyncPhase::Ending
+            };
+            services.migration.follow.set_phase(phase, &caller).await?;
+        }
+        Ok(SyncEndJson {
+            done: remaining.is_empty(),
+            remaining,
+        })
+    })
+}

@@ -1,0 +1,207 @@
+//! Removes the settings of services that have been empty for a minute, and the overrides of instances that
+//! have been gone for as long (nacos-protocol.md, "Services over HTTP"). Only the leader does this, with Raft
+//! commands that skip everything changed in the meantime.
+//!
+//! Imported settings are kept until their service has had an instance, because its applications may migrate weeks
+//! later. The same command ends that exemption.
+
+use std::collections::HashMap;
+use std::hash::Hash;
+use std::sync::Arc;
+use std::time::Duration;
+
+use raft::Index;
+
+use crate::service::base::failure_log::FailureLog;
+use domain::model::{Endpoint, ServiceKey};
+use domain::state::{Command, NamingCommand, Outcome, ReadError, Reader};
+use engine::clock;
+use engine::consensus::Handle;
+use engine::discovery::{Discovery, Readiness};
+
+/// Interval between scans for unused service settings and instance overrides.
+const CHECK_INTERVAL: Duration = Duration::from_secs(10);
+/// How long the settings of an empty service are kept, in milliseconds (Nacos: `empty-service.expired-time`).
+const UNUSED_RETENTION_MS: u64 = 60_000;
+/// Timeout for applying the removal of unused service settings. When it expires, the next check retries.
+const SWEEP_TIMEOUT: Duration = Duration::from_secs(10);
+/// Number of services, and of instances, in one cleanup command. Each service costs the Raft apply thread
+/// three scans, and writes wait meanwhile.
+const SWEEP_BATCH_SIZE: usize = 64;
+/// Number of registry lookups per lock acquisition.
+const LOOKUP_BATCH_SIZE: usize = 256;
+
+/// Unused service settings or instance overrides, with the time at which they became unused and the log index
+/// of their last change.
+#[derive(Debug)]
+struct IdleTracker<T>(HashMap<T, (u64, Index)>);
+
+impl<T: Clone + Eq + Hash> IdleTracker<T> {
+    /// Updates the list with the items that are unused now. Returns those that have been unused and unchanged for long
+    /// enough.
+    fn update(&mut self, now_ms: u64, idle: Vec<(T, Index)>) -> Vec<(T, Index)> {
+        let mut since = HashMap::with_capacity(idle.len());
+        let mut due = Vec::new();
+        for (thing, changed) in idle {
+            let began_ms = match self.0.get(&thing) {
+                Some((began_ms, before)) if *before == changed => *began_ms,
+                _ => now_ms,
+            };
+            if now_ms >= began_ms + UNUSED_RETENTION_MS {
+                due.push((thing.clone(), changed));
+            }
+            since.insert(thing, (began_ms, changed));
+        }
+        self.0 = since;
+        due
+    }
+
+    fn clear(&mut self) {
+        self.0.clear();
+    }
+}
+
+/// Removes unused service settings and instance overrides. Runs until its task is stopped. With
+/// `keep_services`, only instance overrides are removed.
+pub(crate) async fn remove_unused_settings(
+    handle: Handle,
+    reader: Arc<Reader>,
+    discovery: Arc<Discovery>,
+    keep_services: bool,
+) {
+    let mut services = IdleTracker(HashMap::new());
+    let mut instances = IdleTracker(HashMap::new());
+    let reading = FailureLog::new("searching for empty services");
+    let writing = FailureLog::new("removing empty services");
+    loop {
+        tokio::time::sleep(CHECK_INTERVAL).await;
+        // Before the registry knows all instances, services would wrongly appear to be empty.
+        if !handle.status().leads() || discovery.readiness() != Readiness::Ready {
+            services.clear();
+            instances.clear();
+            continue;
+        }
+        let (state, registry) = (Arc::clone(&reader), Arc::clone(&discovery));
+        let found = reading
+            .run_blocking(move || find_sweep_candidates(&state, &registry, keep_services))
+            .await;
+        let Some(SweepCandidates {
+            empty,
+            populated,
+            orphaned_overrides,
+        }) = found
+        else {
+            continue;
+        };
+        let now_ms = discovery.now_ms();
+        let mut empty = services.update(now_ms, empty);
+        empty.extend(populated);
+        let orphaned_overrides = instances.update(now_ms, orphaned_overrides);
+        propose_settings_cleanup(&handle, empty, orphaned_overrides, &writing).await;
+    }
+}
+
+type ServicesWithLogIndex = Vec<(ServiceKey, Index)>;
+type RemovedInstanceOverrides = Vec<((ServiceKey, Endpoint), Index)>;
+
+/// Service settings and instance overrides that may need cleanup.
+struct SweepCandidates {
+    /// Services with settings but no instances, except imported services that await their first instance.
+    empty: ServicesWithLogIndex,
+    /// Imported services that were awaiting their first instance and now have one.
+    populated: ServicesWithLogIndex,
+    /// Operator overrides whose instance no longer exists.
+    orphaned_overrides: RemovedInstanceOverrides,
+}
+
+fn find_sweep_candidates(
+    reader: &Reader,
+    discovery: &Discovery,
+    keep_services: bool,
+) -> Result<SweepCandidates, ReadError> {
+    let (mut empty, mut populated) = (Vec::new(), Vec::new());
+    let services = if keep_services {
+        Vec::new()
+    } else {
+        reader.naming_services()?
+    };
+    for part in services.chunks(LOOKUP_BATCH_SIZE) {
+        discovery.with_registry(|registry, _| {
+            for (service, changed, awaits_instances) in part {
+                match (awaits_instances, registry.is_service_empty(service)) {
+                    (false, true) => empty.push((service.clone(), *changed)),
+                    (true, false) => populated.push((service.clone(), *changed)),
+                    _ => {}
+                }
+            }
+        });
+    }
+    let mut orphaned_overrides = Vec::new();
+    let mut overridden = reader.naming_overrides()?;
+    // Instance overrides with an end time belong to machines under maintenance. These may be down for a long
+    // time, and must not receive traffic as soon as they return.
+    overridden.retain(|set| set.until_ms.is_none());
+    for part in overridden.chunks(LOOKUP_BATCH_SIZE) {
+        discovery.with_registry(|registry, _| {
+            for set in part {
+                if registry.instance(&set.service, &set.endpoint).is_none() {
+                    orphaned_overrides.push(((set.service.clone(), set.endpoint.clone()), set.changed));
+                }
+            }
+        });
+    }
+    Ok(SweepCandidates {
+        empty,
+        populated,
+        orphaned_overrides,
+    })
+}
+
+async fn propose_settings_cleanup(
+    handle: &Handle,
+    empty: ServicesWithLogIndex,
+    gone: RemovedInstanceOverrides,
+    failures: &FailureLog,
+) {
+    let (mut empty, mut gone) = (empty.into_iter().peekable(), gone.into_iter().peekable());
+    while empty.peek().is_some() || gone.peek().is_some() {
+        let overrides = gone.by_ref().take(SWEEP_BATCH_SIZE);
+        let command = Command::Naming(NamingCommand::Sweep {
+            services: empty.by_ref().take(SWEEP_BATCH_SIZE).collect(),
+            overrides: overrides
+                .map(|((service, endpoint), index)| (service, endpoint, index))
+                .collect(),
+        });
+        match failures.record_result(handle.propose(command, clock::now() + SWEEP_TIMEOUT).await) {
+            Some(Outcome::NamingChanged(0)) => {}
+            Some(Outcome::NamingChanged(count)) => {
+                tracing::info!(
+                    count,
+                    "removed the settings of empty services and deregistered instances"
+                );
+            }
+            Some(outcome) => tracing::warn!(?outcome, "failed to remove empty services"),
+            None => return,
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn idle_time_counts_from_latest_change() {
+        let mut idle = IdleTracker(HashMap::new());
+        let one = |index| vec![("a", Index(index))];
+        assert_eq!(idle.update(0, one(1)), []);
+        assert_eq!(idle.update(59_999, one(1)), []);
+        assert_eq!(idle.update(60_000, one(1)), one(1));
+        assert_eq!(idle.update(60_001, one(2)), [], "changed");
+        assert_eq!(idle.update(120_000, vec![]), [], "of use again");
+        assert_eq!(idle.update(130_000, one(2)), []);
+        assert_eq!(idle.update(190_000, one(2)), one(2));
+        idle.clear();
+        assert_eq!(idle.update(200_000, one(2)), []);
+    }
+}

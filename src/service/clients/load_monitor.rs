@@ -1,0 +1,87 @@
+//! Measures whether the runtime workers of this node keep up with the load.
+//!
+//! A timer that fires late shows that tasks are waiting for a worker. It also fires late if other programs use the CPU,
+//! in which case throttling clients does not help. Timer lag therefore only counts while the workers are busy.
+//!
+//! The timer only waits behind the 256 tasks in the local queue of one worker. Additional tasks wait in the global
+//! queue of the runtime, for an unbounded time, so the length of that queue counts too.
+
+use std::sync::atomic::Ordering::Relaxed;
+use std::time::Duration;
+
+use tokio::runtime::Handle;
+use tokio::time::sleep_until;
+
+use super::Clients;
+use domain::overload::LoadLevel;
+use engine::clock;
+
+/// Maximum number of concurrent unary gRPC requests across all clients, not counting queued ones. Above this limit,
+/// non-exempt requests are rejected with 503 and not executed.
+pub const REQUESTS_MAX: u64 = 32_768;
+
+/// Sampling intervals under normal load and under overload.
+const NORMAL_SAMPLE_INTERVAL: Duration = Duration::from_millis(100);
+const OVERLOAD_SAMPLE_INTERVAL: Duration = Duration::from_millis(50);
+/// Overload thresholds: timer lag, and number of tasks per worker in the global queue.
+const OVERLOAD_THRESHOLD: (Duration, usize) = (Duration::from_millis(20), 512);
+/// Timer lag and queue length at which tasks count as queueing. They are low, because a publish waits for a
+/// worker several times.
+const QUEUEING_THRESHOLD: (Duration, usize) = (Duration::from_millis(8), 32);
+/// Worker utilization above which queued work counts as overload, and below which the workers count as idle. A node
+/// that gets only a fraction of a CPU is saturated long before its workers look busy.
+const BUSY_UTILIZATION: f64 = 0.5;
+const IDLE_UTILIZATION: f64 = 0.2;
+
+impl Clients {
+    /// Samples the load of this node, and applies changes of the stored limits. Runs until its task is cancelled.
+    pub async fn monitor_load(&self) {
+        let (mut measured, mut worked, mut busy) = (clock::now(), busy_time_per_worker(), 0.0);
+        loop {
+            let had_pressure = self.admission.is_overloaded();
+            let due = measured
+                + if had_pressure {
+                    OVERLOAD_SAMPLE_INTERVAL
+                } else {
+                    NORMAL_SAMPLE_INTERVAL
+                };
+            sleep_until(due).await;
+            let (now, worked_now) = (clock::now(), busy_time_per_worker());
+            // Workers report their busy time in bursts, so a single interval is noisy.
+            let part = worked_now.saturating_sub(worked).div_duration_f64(now - measured);
+            busy = 0.6 * busy + 0.4 * part.min(2.0);
+            (measured, worked) = (now, worked_now);
+            let (late, queued) = (now.saturating_duration_since(due), queued_tasks_per_worker());
+            let waits =
+                |from: (Duration, usize)| (late > from.0 || queued >= from.1) && busy >= BUSY_UTILIZATION;
+            self.admission.record_load(match () {
+                () if waits(OVERLOAD_THRESHOLD) || self.is_near_capacity() => LoadLevel::Overloaded,
+                () if waits(QUEUEING_THRESHOLD) => LoadLevel::NearCapacity,
+                () if busy < IDLE_UTILIZATION => LoadLevel::Idle,
+                () => LoadLevel::Busy,
+            });
+            self.limits.reload_if_changed();
+        }
+    }
+
+    /// True if three quarters of any node-wide capacity limit are in use.
+    fn is_near_capacity(&self) -> bool {
+        self.metrics.grpc.in_flight.load(Relaxed) >= REQUESTS_MAX / 4 * 3
+            || self.log.consensus().is_nearly_full()
+    }
+}
+
+fn queued_tasks_per_worker() -> usize {
+    let runtime = Handle::current().metrics();
+    runtime.global_queue_depth() / runtime.num_workers()
+}
+
+/// Mean busy time per worker since startup.
+fn busy_time_per_worker() -> Duration {
+    let runtime = Handle::current().metrics();
+    let workers = 0..runtime.num_workers();
+    let all: Duration = workers
+        .map(|worker| runtime.worker_total_busy_duration(worker))
+        .sum();
+    all.div_f64(runtime.num_workers() as f64)
+}

@@ -1,0 +1,104 @@
+//! Schedules full listings of the remote registry. They run in the background, so that no change waits for them.
+
+use std::time::Duration;
+
+use tokio::sync::Notify;
+use tokio::time::sleep;
+
+use domain::follow::pause_after_comparison;
+
+/// Minimum and maximum delay between full listings while notifications cover all changes in between. Listing takes 1%
+/// of the time, or at most 10% if the lists are very long.
+const NOTIFIED_RELIST_DELAY_MIN: Duration = Duration::from_secs(5);
+const NOTIFIED_RELIST_DELAY_MAX: Duration = Duration::from_secs(60);
+/// Delay before the next full listing of the remote registry while deletions await confirmation.
+pub(super) const REMOVAL_RELIST_DELAY: Duration = Duration::from_secs(30);
+
+/// The delays between full listings of a remote registry that sends no change notifications.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct RelistDelays {
+    /// The delay as a multiple of the duration of the last listing.
+    pub(super) factor: u32,
+    /// Maximum delay.
+    pub(super) max: Duration,
+}
+
+/// The schedule of full listings for one kind of resource.
+#[derive(Debug, Default)]
+pub(super) struct RelistSchedule {
+    wanted: Notify,
+}
+
+impl RelistSchedule {
+    /// Requests a full listing of the remote registry as soon as possible.
+    pub(super) fn request(&self) {
+        self.wanted.notify_one();
+    }
+
+    /// Waits until the next listing is due. `took` is the duration of the last one.
+    pub(super) async fn wait_until_due(&self, took: Duration, pauses: RelistDelays, is_notified: bool) {
+        let pause = match is_notified {
+            true => (took * 99)
+                .clamp(NOTIFIED_RELIST_DELAY_MIN, NOTIFIED_RELIST_DELAY_MAX)
+                .max(took * 9),
+            false => pause_after_comparison(took, Duration::ZERO, pauses.factor, pauses.max),
+        };
+        let wanted = async {
+            // Wait as long as the last listing took (at most the normal delay), to limit the load on the
+            // remote registry.
+            sleep(took.min(pause)).await;
+            self.wanted.notified().await;
+        };
+        tokio::select! {
+            () = sleep(pause) => {}
+            () = wanted => {}
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use tokio::time::Instant;
+
+    use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn listings_are_infrequent_with_notifications() {
+        let relisting = RelistSchedule::default();
+        let rested = async |took: u64, is_notified| {
+            let started = Instant::now();
+            relisting
+                .wait_until_due(
+                    Duration::from_millis(took),
+                    RelistDelays {
+                        factor: 9,
+                        max: Duration::from_secs(30),
+                    },
+                    is_notified,
+                )
+                .await;
+            started.elapsed().as_millis()
+        };
+        assert_eq!(
+            (
+                rested(10, false).await,
+                rested(2_000, false).await,
+                rested(9_000, false).await
+            ),
+            (500, 18_000, 30_000)
+        );
+        assert_eq!(
+            (
+                rested(10, true).await,
+                rested(2_000, true).await,
+                rested(9_000, true).await
+            ),
+            (5_000, 60_000, 81_000)
+        );
+        relisting.request();
+        assert_eq!(
+            (rested(2_000, true).await, rested(2_000, true).await),
+            (2_000, 60_000)
+        );
+    }
+}

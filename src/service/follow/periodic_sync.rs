@@ -1,0 +1,66 @@
+//! The slow sync loop, for data that has no notifications and takes many requests to read: implicit namespaces, gray
+//! versions, attributes of read-only copies, prompts and skills.
+
+use std::collections::HashSet;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use super::error::{Result, isolate_item_failure};
+use super::gray_versions::LocalGrayVersion;
+use super::pool::RemoteClientPool;
+use super::sync_state::FailureCategory;
+use super::worker::SyncWorker;
+use engine::clock;
+
+/// Minimum delay between two passes of the low-frequency sync loop.
+const PASS_DELAY_MIN: Duration = Duration::from_secs(10);
+/// Maximum delay between two sync passes, unless a pass takes longer.
+const PASS_DELAY_MAX: Duration = Duration::from_mins(1);
+/// The delay between sync passes is this multiple of the previous pass's duration, clamped to the minimum and
+/// maximum.
+const PASS_DELAY_FACTOR: u32 = 9;
+
+impl SyncWorker {
+    /// Periodically syncs the data that has no change notifications, until the future is dropped.
+    pub(super) async fn run_periodic_sync(&self) {
+        let (mut pool, mut equal_variants) = (RemoteClientPool::default(), HashSet::new());
+        loop {
+            let started = clock::now();
+            let pause = match self.run_periodic_sync_pass(&mut pool, &mut equal_variants).await {
+                Ok(()) => (started.elapsed() * PASS_DELAY_FACTOR)
+                    .clamp(PASS_DELAY_MIN, PASS_DELAY_MAX)
+                    .max(started.elapsed()),
+                Err(error) => {
+                    // Log at debug level only: the other sync loops already report an unresponsive remote
+                    // registry.
+                    tracing::debug!(%error, "failed to compare gray versions, prompts and skills with the remote registry; will retry");
+                    pool.handle_error(&error);
+                    PASS_DELAY_MIN
+                }
+            };
+            sleep(pause).await;
+        }
+    }
+
+    async fn run_periodic_sync_pass(
+        &self,
+        pool: &mut RemoteClientPool,
+        equal_variants: &mut HashSet<LocalGrayVersion>,
+    ) -> Result<()> {
+        pool.connect(&self.task).await?;
+        let (product, client) = (pool.product, pool.primary_client()?);
+        self.verify_sync_ownership(client).await?;
+        self.sync_namespaces(client).await?;
+        self.find_implicit_namespaces(client).await?;
+        if let Err(error) = isolate_item_failure(self.compare_gray_versions(client, equal_variants).await)? {
+            let failure = format!("failed to compare gray versions: {error}");
+            self.lock_sync_state()
+                .set_failures(FailureCategory::GrayVersions, vec![failure]);
+        }
+        if self.task.is_read_only {
+            self.copy_attributes(client).await?;
+        }
+        self.compare_all_resources(client, product).await
+    }
+}

@@ -1,0 +1,333 @@
+//! Executes the sync plans for services: first the local changes, then the remote ones.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use futures_util::future::try_join_all;
+
+use super::error::{Result, isolate_item_failure};
+use super::instance_counts::InstanceCounts;
+use super::pool::{RemoteClientPool, WORKERS};
+use super::progress::SyncLoopKind;
+use super::report::PendingRemovals;
+use super::services::{SYNC_MARKER_METADATA_KEY, mark_mirror_as_removed, to_full_instance};
+use super::worker::SyncWorker;
+use super::{Side, SyncEdit, SyncKey, SyncRecord};
+use crate::service::base::caller::Caller;
+use client::{Client, Product};
+use domain::follow::{
+    HEARTBEAT_METADATA_KEYS, Registered, RemoteWrite, SyncPlan, WriteOperation, WriteTarget,
+};
+use domain::model::{Endpoint, ServiceKey};
+use domain::naming::LocalInstances;
+use domain::state::NAMING_BATCH_MAX;
+
+/// An instance synced from the remote registry that must be registered, updated or removed locally.
+type SyncedInstanceChange = (ServiceKey, Endpoint, Option<Registered>);
+/// The last-synced record of an instance, to store or remove.
+type InstanceSyncRecordChange = (ServiceKey, WriteTarget, Endpoint, Option<SyncRecord>);
+
+impl SyncWorker {
+    /// Executes service sync plans. `compared` has the local instances from which each was computed. `total`
+    /// counts all services. Returns the pending removals.
+    pub(super) async fn execute_plans(
+        &self,
+        pool: &mut RemoteClientPool,
+        mut plans: Vec<(ServiceKey, SyncPlan)>,
+        compared: &BTreeMap<ServiceKey, LocalInstances>,
+        total: InstanceCounts,
+        confirmed: Option<u64>,
+    ) -> Result<PendingRemovals> {
+        let mut notes = Vec::new();
+        for (service, plan) in &mut plans {
+            let noted = plan.records.drain(..);
+            notes.extend(noted.map(|(target, at, note)| (service.clone(), target, at, note)));
+        }
+        self.store_instance_sync_records(notes).await?;
+        let removing = self.drop_unconfirmed_removals(&mut plans, total, confirmed);
+        let mut copies = Vec::new();
+        for (service, plan) in &mut plans {
+            match self.apply_local_changes(service, plan, &compared[service]).await {
+                Ok(()) => copies.extend(
+                    plan.copies
+                        .drain(..)
+                        .map(|(at, copy)| (service.clone(), at, copy)),
+                ),
+                // Leave the mirrored instances unchanged: they are needed to detect what has changed
+                // remotely.
+                Err(error) => self
+                    .lock_sync_state()
+                    .set_service_failure(service, Some(error.to_string())),
+            }
+        }
+        // Register mirrored instances before removing others, so that no service is left without instances.
+        copies.sort_by_key(|(.., copy)| copy.is_none());
+        self.store_synced_instances(copies).await?;
+        self.apply_remote_changes(pool, plans).await?;
+        Ok(removing)
+    }
+
+    /// Removes from the sync plans all instance deletions that are not confirmed yet.
+    fn drop_unconfirmed_removals(
+        &self,
+        plans: &mut [(ServiceKey, SyncPlan)],
+        total: InstanceCounts,
+        confirmed: Option<u64>,
+    ) -> PendingRemovals {
+        let (mut gone, mut removed) = (Vec::new(), BTreeMap::<Side, Vec<_>>::new());
+        for (service, plan) in &mut *plans {
+            gone.extend(
+                plan.stale_copies
+                    .drain(..)
+                    .map(|(at, effect)| ((service.clone(), at), effect)),
+            );
+            for (side, at, effect) in &plan.removed {
+                let place = (service.clone(), at.clone());
+                removed.entry(*side).or_default().push((place, *effect));
+            }
+        }
+        let (now_ms, mut memory, mut removing) =
+            (self.now_ms(), self.lock_sync_state(), PendingRemovals::default());
+        let kept = (total.synced as usize).saturating_sub(gone.len());
+        let judged = memory
+            .copy_removals
+            .decide_removals(now_ms, gone, kept, confirmed);
+        removing.add(&judged);
+        let kept = (total.persistent as usize).saturating_sub(removed.get(&Side::Local).map_or(0, Vec::len));
+        let mut allowed = BTreeSet::new();
+        for side in [Side::Remote, Side::Local] {
+            let missing = removed.remove(&side).unwrap_or_default();
+            let judged = memory
+                .persistent_removals
+                .side_mut(side)
+                .decide_removals(now_ms, missing, kept, confirmed);
+            removing.add(&judged);
+            allowed.extend(judged.remove);
+        }
+        let mut copies = BTreeMap::<ServiceKey, Vec<_>>::new();
+        for (service, at) in judged.remove {
+            copies.entry(service).or_default().push((at, None));
+        }
+        for (service, plan) in plans {
+            plan.copies.extend(copies.remove(service).unwrap_or_default());
+            plan.removed
+                .retain(|(_, at, _)| allowed.contains(&(service.clone(), at.clone())));
+        }
+        removing
+    }
+
+    /// Applies the local changes of a service sync plan that was computed from `compared`. A persistent
+    /// instance that was edited or deleted since then is left to the next comparison, because the plan would
+    /// undo that change.
+    async fn apply_local_changes(
+        &self,
+        service: &ServiceKey,
+        plan: &SyncPlan,
+        compared: &LocalInstances,
+    ) -> Result<()> {
+        let (registry, caller) = (&self.services.registry, Caller::registry_sync());
+        let is_outdated = |at: &Endpoint| {
+            let current = registry
+                .discovery
+                .with_registry(|registry, _| registry.effective_persistent_instance(service, at));
+            current != compared.effective_persistent_instance(at)
+        };
+        let (mut health, mut outdated) = (Vec::new(), BTreeSet::new());
+        for (at, stored) in &plan.stored {
+            if compared.effective_persistent_instance(at).as_ref() == Some(&stored.instance) {
+                health.push((service.clone(), at.clone(), stored.healthy));
+            } else if is_outdated(at) {
+                outdated.insert(at);
+            } else {
+                let instance = (*stored.instance).clone();
+                let done = registry.register_persistent(
+                    service.clone(),
+                    at.clone(),
+                    instance,
+                    stored.healthy,
+                    &caller,
+                );
+                done.await?;
+                self.record_progress(SyncLoopKind::Instances);
+            }
+        }
+        if !health.is_empty() {
+            registry.store_health(&health, &caller).await?;
+            self.record_progress(SyncLoopKind::Instances);
+        }
+        for (at, patch) in plan.patches.iter().filter(|(at, _)| !outdated.contains(at)) {
+            let done = registry.patch_instance(service.clone(), at.clone(), patch.clone(), &caller);
+            done.await?;
+        }
+        for (side, at, _) in &plan.removed {
+            if *side == Side::Local && !is_outdated(at) {
+                let done = registry.deregister_persistent(service.clone(), at.clone(), &caller);
+                done.await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the writes of these sync plans to the remote registry, and stops tracking the mirrored instances
+    /// that were removed.
+    pub(super) async fn apply_remote_changes(
+        &self,
+        pool: &mut RemoteClientPool,
+        mut plans: Vec<(ServiceKey, SyncPlan)>,
+    ) -> Result<()> {
+        plans.retain(|(_, plan)| {
+            !(plan.writes.is_empty() && plan.finished_copies.is_empty() && plan.removed.is_empty())
+        });
+        if plans.iter().any(|(_, plan)| !plan.finished_copies.is_empty()) {
+            // Wait for heartbeats in flight, which would register the removed instance again.
+            drop(self.heartbeat_lock.write().await);
+        }
+        let (product, mut asked) = (pool.product, Vec::new());
+        for (client, part) in pool.distribute_work(&plans, WORKERS) {
+            asked.push(self.send_remote_writes(client, product, part));
+        }
+        let ended = try_join_all(asked).await?.into_iter().flatten().collect();
+        self.store_instance_sync_records(ended).await
+    }
+
+    async fn send_remote_writes(
+        &self,
+        client: &mut Client,
+        product: Product,
+        plans: &[(ServiceKey, SyncPlan)],
+    ) -> Result<Vec<InstanceSyncRecordChange>> {
+        let mut ended = Vec::new();
+        for (service, plan) in plans {
+            let (mut failure, mut staying) = (None, Vec::new());
+            for write in &plan.writes {
+                let result = self.send_remote_write(client, product, service, write).await;
+                // A write that timed out may still take effect.
+                let now_ms = self.now_ms();
+                if write.target == WriteTarget::Persistent
+                    && let Some(state) = self.lock_sync_state().services.get_mut(service)
+                {
+                    state.record_write_sent(now_ms, &write.endpoint);
+                }
+                if let Err(error) = isolate_item_failure(result)? {
+                    staying
+                        .extend((write.operation == WriteOperation::Deregister).then_some(&write.endpoint));
+                    failure = Some(format!("{}: {error}", write.endpoint));
+                }
+            }
+            for (side, at, _) in &plan.removed {
+                if *side == Side::Remote {
+                    failure = isolate_item_failure(self.deregister_remote(client, service, at).await)?
+                        .map_or_else(|error| Some(format!("{at}: {error}")), |()| failure);
+                }
+            }
+            let gone = plan.finished_copies.iter().filter(|at| !staying.contains(at));
+            ended.extend(gone.map(|at| (service.clone(), WriteTarget::Copy, at.clone(), None)));
+            if failure.is_some() {
+                self.lock_sync_state().set_service_failure(service, failure);
+            }
+            self.record_progress(SyncLoopKind::Instances);
+        }
+        Ok(ended)
+    }
+
+    async fn send_remote_write(
+        &self,
+        client: &mut Client,
+        product: Product,
+        service: &ServiceKey,
+        write: &RemoteWrite,
+    ) -> Result<()> {
+        let id = service.namespace_id();
+        let (namespace, is_ephemeral) = (id.as_public_str(), write.target != WriteTarget::Persistent);
+        let is_marked = write.target == WriteTarget::Copy
+            && !(write.operation == WriteOperation::Edit && product.has_operator_overrides());
+        let mut one = to_full_instance(service, &write.endpoint, &write.registered, is_ephemeral);
+        if is_marked {
+            self.add_sync_marker(&mut one);
+        }
+        match write.operation {
+            WriteOperation::Register => client.register_instance(namespace, &one).await?,
+            WriteOperation::Edit => client.update_registered_instance(namespace, &one).await?,
+            // Do not remove the sync marker on a remote rnacos, where removing the overrides would also hide
+            // the same keys in the registered metadata.
+            WriteOperation::Unmark if product == Product::Own => {}
+            WriteOperation::Unmark => {
+                let names = [&HEARTBEAT_METADATA_KEYS[..], &[SYNC_MARKER_METADATA_KEY]].concat();
+                client.remove_metadata_overrides(namespace, &one, &names).await?;
+            }
+            WriteOperation::Deregister => {
+                if product == Product::RNacos {
+                    // The remote server keeps the metadata of an address, and applies it to the next instance at that
+                    // address.
+                    mark_mirror_as_removed(&mut one);
+                    client.register_instance(namespace, &one).await?;
+                }
+                client.deregister_instance(namespace, &one).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn deregister_remote(
+        &self,
+        client: &mut Client,
+        service: &ServiceKey,
+        at: &Endpoint,
+    ) -> Result<()> {
+        let any = Registered {
+            instance: std::sync::Arc::default(),
+            healthy: true,
+        };
+        let (id, one) = (service.namespace_id(), to_full_instance(service, at, &any, false));
+        client.deregister_instance(id.as_public_str(), &one).await?;
+        let now_ms = self.now_ms();
+        let mut memory = self.lock_sync_state();
+        let known = memory.services.entry(service.clone()).or_default();
+        known.record_deregistration(now_ms, at);
+        Ok(())
+    }
+
+    /// Stores the last-synced records of instances in the Raft log, then in memory.
+    async fn store_instance_sync_records(&self, notes: Vec<InstanceSyncRecordChange>) -> Result<()> {
+        let stored = notes
+            .iter()
+            .cloned()
+            .map(|(service, target, at, note)| match target {
+                WriteTarget::Persistent => (SyncKey::Persistent(service, at), note),
+                WriteTarget::Copy | WriteTarget::Application => (SyncKey::Copy(service, at), note),
+            });
+        self.services.follow.update_sync_records(stored.collect()).await?;
+        let mut memory = self.lock_sync_state();
+        for (service, target, at, note) in notes {
+            memory
+                .services
+                .entry(service)
+                .or_default()
+                .set_sync_record(target, &at, note);
+        }
+        Ok(())
+    }
+
+    /// Removes all instances of these services that were synced from the remote registry.
+    pub(super) async fn remove_synced_instances(
+        &self,
+        services: &BTreeMap<ServiceKey, LocalInstances>,
+    ) -> Result<()> {
+        let mut copies = Vec::new();
+        for (service, sides) in services {
+            copies.extend(sides.copies.keys().map(|at| (service.clone(), at.clone(), None)));
+        }
+        self.store_synced_instances(copies).await
+    }
+
+    /// Registers, updates and removes the instances that are synced from the remote registry.
+    async fn store_synced_instances(&self, copies: Vec<SyncedInstanceChange>) -> Result<()> {
+        for part in copies.chunks(NAMING_BATCH_MAX) {
+            let edit = SyncEdit::Copy(part.to_vec());
+            self.services
+                .follow
+                .apply_sync_edit(edit, &Caller::registry_sync())
+                .await?;
+        }
+        Ok(())
+    }
+}

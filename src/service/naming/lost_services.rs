@@ -1,0 +1,405 @@
+//! Services whose last instance disappeared without being deregistered: the application has crashed, or cannot reach
+//! the cluster. Such services do not appear in the regular lists.
+//!
+//! Each node keeps its own list in memory. Deregistrations are replicated, so all nodes know why an instance
+//! disappeared and their lists are similar; nodes that have restarted since have shorter ones. A service that an
+//! operator dismisses is removed on all connected nodes. A second list keeps the services that recovered or were
+//! dismissed, for later investigation.
+
+use std::collections::{BTreeMap, HashMap, VecDeque};
+use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use tokio::sync::Notify;
+
+use super::subscribers::Subscribers;
+use crate::service::clients::Clients;
+use crate::service::peer_queries::{QueriedService, PeerQuery};
+use domain::access::{Resource, VisibilityFilter};
+use domain::model::{ConfigKey, Endpoint, NamespaceId, ServiceKey};
+use domain::naming::RegistryEvent;
+use engine::clock;
+
+/// Maximum number of tracked services that have lost all instances; the oldest are dropped.
+const SERVICES_MAX: usize = 1_000;
+
+/// Time for which a service that has lost all instances stays listed, in milliseconds.
+const RETENTION_MS: i64 = 24 * 3_600_000;
+
+/// Clients that reconnect, for example after a proxy restart, re-register their instances within this time.
+/// Only then is a service without instances reported as lost.
+const RECONNECT_GRACE: Duration = Duration::from_secs(30);
+
+/// Maximum number of lost services (no instances left) that are shown, and whose subscribers are counted.
+const SHOWN_MAX: usize = 20;
+
+/// Maximum number of lost-service events in one response.
+const LOSSES_MAX: usize = 500;
+
+/// A service that has lost its last instance.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct LostService {
+    /// The service that has lost its last instance.
+    pub service: ServiceKey,
+    /// Time at which the last instance disappeared, as Unix time in milliseconds.
+    pub at_ms: i64,
+    /// Number of clients that subscribed to the service at the time of the loss, on all nodes; `None` until they are
+    /// counted.
+    pub subscribers: Option<usize>,
+    /// Address of the service's last instance.
+    pub last: Endpoint,
+    /// The configs that the process of the last instance read. Filled in when the subscribers are counted.
+    pub configs: Vec<ConfigKey>,
+}
+
+/// Why a service that had lost all instances is no longer reported.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum OutageResolution {
+    /// The service has an instance again.
+    Recovered,
+    /// An operator dismissed the lost service.
+    Dismissed,
+}
+
+/// A period during which a service had lost all its instances.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ServiceOutage {
+    /// The service, and when it was lost.
+    pub lost: LostService,
+    /// When (as Unix time in milliseconds) and how the loss ended; `None` if the service is still lost.
+    pub end: Option<(i64, OutageResolution)>,
+}
+
+/// The list of services that have lost all instances, without locking or I/O.
+#[derive(Debug, Default)]
+struct LostServiceList {
+    /// Total number of services ever added to the list; used to assign sequence numbers.
+    added: u64,
+    /// The lost services by sequence number, oldest first.
+    services: BTreeMap<u64, LostService>,
+    numbers: HashMap<ServiceKey, u64>,
+    /// Services that recovered or were dismissed, in chronological order. At most [`SERVICES_MAX`]; the
+    /// oldest are dropped.
+    ended: VecDeque<ServiceOutage>,
+}
+
+impl LostServiceList {
+    fn add(&mut self, service: ServiceKey, last: Endpoint, now_ms: i64) {
+        self.remove(&service);
+        let is_old = |lost: &LostService| lost.at_ms <= now_ms - RETENTION_MS;
+        while let Some(first) = self.services.first_entry()
+            && (self.numbers.len() >= SERVICES_MAX || is_old(first.get()))
+        {
+            self.numbers.remove(&first.remove().service);
+        }
+        self.added += 1;
+        self.numbers.insert(service.clone(), self.added);
+        let lost = LostService {
+            service,
+            at_ms: now_ms,
+            subscribers: None,
+            last,
+            configs: Vec::new(),
+        };
+        self.services.insert(self.added, lost);
+    }
+
+    fn remove(&mut self, service: &ServiceKey) {
+        if let Some(number) = self.numbers.remove(service) {
+            self.services.remove(&number);
+        }
+    }
+
+    /// Removes a service that has recovered or was dismissed. A service that recovers immediately was never
+    /// shown as lost.
+    fn resolve_outage(&mut self, service: &ServiceKey, now_ms: i64, how: OutageResolution) {
+        let number = self.numbers.remove(service);
+        let lost = number.and_then(|number| self.services.remove(&number));
+        let was_shown = |lost: &LostService| lost.at_ms <= now_ms - RECONNECT_GRACE.as_millis() as i64;
+        let Some(lost) = lost.filter(was_shown) else {
+            return;
+        };
+        if self.ended.len() == SERVICES_MAX {
+            self.ended.pop_front();
+        }
+        let end = Some((now_ms, how));
+        self.ended.push_back(ServiceOutage { lost, end });
+    }
+
+    /// Lost-service events since the given time (at most one day ago), including resolved ones, newest first.
+    fn outages_since(&self, from_ms: i64, now_ms: i64) -> Vec<ServiceOutage> {
+        let open = self.unrecovered_services(now_ms).map(|lost| ServiceOutage {
+            lost: lost.clone(),
+            end: None,
+        });
+        let from_ms = from_ms.max(now_ms - RETENTION_MS);
+        let mut all: Vec<_> = open.chain(self.ended.iter().cloned()).collect();
+        all.retain(|loss| loss.lost.at_ms >= from_ms);
+        all.sort_by_key(|loss| std::cmp::Reverse(loss.lost.at_ms));
+        all
+    }
+
+    /// Services that were lost longer ago than the grace period and have not recovered, newest first.
+    fn unrecovered_services(&self, now_ms: i64) -> impl Iterator<Item = &LostService> {
+        let shown = now_ms - RETENTION_MS + 1..=now_ms - RECONNECT_GRACE.as_millis() as i64;
+        let latest_first = self.services.values().rev();
+        latest_first.filter(move |lost| shown.contains(&lost.at_ms))
+    }
+
+    fn set_outage_details(&mut self, service: &ServiceKey, count: usize, configs: Vec<ConfigKey>) {
+        let number = self.numbers.get(service);
+        if let Some(lost) = number.and_then(|number| self.services.get_mut(number)) {
+            (lost.subscribers, lost.configs) = (Some(count), configs);
+        }
+    }
+}
+
+/// The services that have lost all instances, as known to this node.
+#[derive(Debug, Default)]
+pub struct LostServices {
+    list: Mutex<LostServiceList>,
+    /// Wakes the task that counts subscribers.
+    changed: Notify,
+}
+
+impl LostServices {
+    /// Updates the lost-service list from service registry events. Called under the lock of the registry, in
+    /// order. Takes a short lock and never waits.
+    pub fn on_events(&self, events: &[RegistryEvent]) {
+        for event in events {
+            match event {
+                RegistryEvent::Vanished {
+                    service,
+                    is_deregistered: false,
+                    last,
+                } => {
+                    self.lock().add(service.clone(), last.clone(), clock::wall_ms());
+                    self.changed.notify_one();
+                }
+                RegistryEvent::Appeared(service) => {
+                    self.lock()
+                        .resolve_outage(service, clock::wall_ms(), OutageResolution::Recovered);
+                }
+                _ => {}
+            }
+        }
+    }
+
+    /// The most recently lost services in these namespaces that match the search and that the caller may see, and their
+    /// total number.
+    pub fn list_visible(
+        &self,
+        visible: &VisibilityFilter,
+        namespaces: &[NamespaceId],
+        is_named: impl Fn(&ServiceKey) -> bool,
+    ) -> (Vec<LostService>, usize) {
+        let list = self.lock();
+        let mut shown = list.unrecovered_services(clock::wall_ms()).filter(|lost| {
+            namespaces.contains(&lost.service.namespace_id())
+                && is_named(&lost.service)
+                && visible.is_visible(&Resource::service(&lost.service))
+        });
+        let latest: Vec<_> = shown.by_ref().take(SHOWN_MAX).cloned().collect();
+        let count = latest.len() + shown.count();
+        (latest, count)
+    }
+
+    /// Lost-service events since the given time that the caller may see, newest first, including resolved
+    /// ones. Limited to one day and `LOSSES_MAX`.
+    pub fn outages_since(&self, from_ms: i64, visible: &VisibilityFilter) -> Vec<ServiceOutage> {
+        let mut all = self.lock().outages_since(from_ms, clock::wall_ms());
+        all.retain(|loss| visible.is_visible(&Resource::service(&loss.lost.service)));
+        all.truncate(LOSSES_MAX);
+        all
+    }
+
+    /// The lost services that have not recovered.
+    pub fn names(&self) -> Vec<ServiceKey> {
+        let list = self.lock();
+        let lost = list.unrecovered_services(clock::wall_ms());
+        lost.map(|lost| lost.service.clone()).collect()
+    }
+
+    /// Removes a service from the lost-service list of this node.
+    pub(in crate::service) fn dismiss(&self, service: &ServiceKey) {
+        self.lock()
+            .resolve_outage(service, clock::wall_ms(), OutageResolution::Dismissed);
+    }
+
+    fn lock(&self) -> MutexGuard<'_, LostServiceList> {
+        self.list.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Subscribers {
+    /// Dismisses the report that a service has lost all instances, on all nodes.
+    pub async fn dismiss_lost_service(&self, service: &ServiceKey) {
+        self.lost.dismiss(service);
+        self.peers
+            .broadcast(&PeerQuery::DismissLost(QueriedService::from_key(service)))
+            .await;
+    }
+
+    /// Finds the subscribers of lost services, and the configs that their last instances have read; never returns.
+    ///
+    /// # Cancel safety
+    /// Nothing is lost if the future is dropped.
+    pub async fn collect_outage_details(&self, clients: &Clients) {
+        loop {
+            self.lost.changed.notified().await;
+            tokio::time::sleep(RECONNECT_GRACE + Duration::from_secs(1)).await;
+            while let Some(lost) = self.next_without_subscriber_count() {
+                let count = self.cluster_subscribers(&lost.service, 0).await.count;
+                let configs = clients
+                    .last_read_configs(&lost.service, &lost.last.ip, lost.at_ms)
+                    .await;
+                self.lost.lock().set_outage_details(&lost.service, count, configs);
+            }
+        }
+    }
+
+    fn next_without_subscriber_count(&self) -> Option<LostService> {
+        let list = self.lost.lock();
+        let mut shown = list.unrecovered_services(clock::wall_ms()).take(SHOWN_MAX);
+        shown.find(|lost| lost.subscribers.is_none()).cloned()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const RECONNECT_GRACE_MS: i64 = RECONNECT_GRACE.as_millis() as i64;
+
+    fn service(name: &str) -> ServiceKey {
+        ServiceKey::new(&NamespaceId::default(), "g", name)
+    }
+
+    fn last_endpoint() -> Endpoint {
+        Endpoint::new("10.0.0.1", 80, "DEFAULT")
+    }
+
+    fn names(list: &LostServiceList, now_ms: i64) -> Vec<String> {
+        list.unrecovered_services(now_ms)
+            .map(|lost| lost.service.name().to_owned())
+            .collect()
+    }
+
+    #[test]
+    fn lost_service_is_shown_until_recovery_or_one_day() {
+        let mut list = LostServiceList::default();
+        list.add(service("a"), last_endpoint(), 0);
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS - 1),
+            [""; 0],
+            "it may come back at once"
+        );
+        list.add(service("b"), last_endpoint(), 10);
+        list.add(service("c"), last_endpoint(), 20);
+        assert_eq!(names(&list, 20 + RECONNECT_GRACE_MS), ["c", "b", "a"]);
+        list.remove(&service("b"));
+        list.add(service("a"), last_endpoint(), 30);
+        assert_eq!(names(&list, 30 + RECONNECT_GRACE_MS), ["a", "c"], "lost again");
+        assert_eq!(names(&list, 20 + RETENTION_MS), ["a"]);
+        list.add(service("d"), last_endpoint(), 30 + RETENTION_MS);
+        assert_eq!((list.services.len(), list.numbers.len()), (1, 1));
+    }
+
+    #[test]
+    fn ended_outages_are_kept_for_one_day() {
+        let mut list = LostServiceList::default();
+        for (name, at_ms) in [("a", 0), ("b", 10), ("quick", 20), ("d", 30)] {
+            list.add(service(name), last_endpoint(), at_ms);
+        }
+        list.resolve_outage(&service("quick"), 21, OutageResolution::Recovered);
+        list.resolve_outage(&service("a"), RECONNECT_GRACE_MS, OutageResolution::Recovered);
+        list.resolve_outage(&service("b"), 10 + RECONNECT_GRACE_MS, OutageResolution::Dismissed);
+        let told = |from_ms, now_ms| -> Vec<_> {
+            let all = list.outages_since(from_ms, now_ms).into_iter();
+            all.map(|loss| (loss.lost.service.name().to_owned(), loss.end.map(|(_, how)| how)))
+                .collect()
+        };
+        let (b, d) = (
+            ("b".to_owned(), Some(OutageResolution::Dismissed)),
+            ("d".to_owned(), None),
+        );
+        let a = ("a".to_owned(), Some(OutageResolution::Recovered));
+        assert_eq!(told(0, 30 + RECONNECT_GRACE_MS), [d.clone(), b.clone(), a]);
+        assert_eq!(told(5, 30 + RECONNECT_GRACE_MS), [d.clone(), b]);
+        assert_eq!(told(0, 20 + RETENTION_MS), [d]);
+    }
+
+    #[test]
+    fn list_is_bounded() {
+        let mut list = LostServiceList::default();
+        for number in 0..SERVICES_MAX + 2 {
+            list.add(service(&number.to_string()), last_endpoint(), 0);
+        }
+        assert_eq!(
+            (list.services.len(), list.numbers.len()),
+            (SERVICES_MAX, SERVICES_MAX)
+        );
+        assert_eq!(
+            names(&list, RECONNECT_GRACE_MS).last().map(String::as_str),
+            Some("2")
+        );
+    }
+
+    #[test]
+    fn subscribers_are_counted_once_per_outage() {
+        let mut list = LostServiceList::default();
+        list.add(service("a"), last_endpoint(), 0);
+        list.set_outage_details(&service("a"), 12, Vec::new());
+        list.set_outage_details(&service("gone"), 1, Vec::new());
+        let counts = |list: &LostServiceList| -> Vec<_> {
+            let shown = list.unrecovered_services(RECONNECT_GRACE_MS);
+            shown.map(|lost| lost.subscribers).collect()
+        };
+        assert_eq!(counts(&list), [Some(12)]);
+        list.add(service("a"), last_endpoint(), 0);
+        assert_eq!(counts(&list), [None]);
+    }
+
+    #[test]
+    fn deregistered_service_is_not_lost() {
+        let lost = LostServices::default();
+        let vanished = |name: &str, is_deregistered| RegistryEvent::Vanished {
+            service: service(name),
+            is_deregistered,
+            last: last_endpoint(),
+        };
+        lost.on_events(&[vanished("a", false), vanished("b", true), vanished("c", false)]);
+        lost.on_events(&[RegistryEvent::Appeared(service("a"))]);
+        let left: Vec<_> = lost.lock().numbers.keys().cloned().collect();
+        assert_eq!(left, [service("c")]);
+        lost.dismiss(&service("c"));
+        assert!(lost.lock().services.is_empty());
+    }
+
+    #[test]
+    fn latest_outages_are_listed_and_all_are_counted() {
+        let lost = LostServices::default();
+        let longer_ago = clock::wall_ms() - RECONNECT_GRACE_MS;
+        for number in 0..SHOWN_MAX + 3 {
+            lost.lock()
+                .add(service(&number.to_string()), last_endpoint(), longer_ago);
+        }
+        let (latest, count) =
+            lost.list_visible(&VisibilityFilter::allow_all(), &[NamespaceId::default()], |_| {
+                true
+            });
+        assert_eq!((latest.len(), count), (SHOWN_MAX, SHOWN_MAX + 3));
+        assert_eq!(latest[0].service, service("22"));
+        let is_oldest = |name: &ServiceKey| *name == service("0");
+        let (found, count) = lost.list_visible(
+            &VisibilityFilter::allow_all(),
+            &[NamespaceId::default()],
+            is_oldest,
+        );
+        assert_eq!(
+            (found.len(), count),
+            (1, 1),
+            "a search finds more than the latest"
+        );
+    }
+}

@@ -1,0 +1,208 @@
+//! A release as plain data: a list of steps, each with a precondition. Building one has no side effects.
+
+use domain::ai::resource::AiResourceWrite;
+use domain::config::batch::{Step, StepChange, StepPrecondition};
+use domain::config::{ConfigId, ImportedChange, Publish, PublishPrecondition, Removal};
+use domain::model::{Md5, NamespaceId};
+use domain::state::{BATCH_STEPS_MAX, Command};
+
+/// Maximum total size of the contents in one part of a large release, in bytes. A log entry is limited to 12 MiB.
+const PART_BYTES_MAX: usize = 8 << 20;
+
+/// A validated publish request.
+#[derive(Debug)]
+pub struct Publication {
+    pub(in crate::service) publish: Box<Publish>,
+    /// Whether the content comes from a registry or backup where applications already use it. If so, it is not rejected
+    /// for a syntax error.
+    pub(in crate::service) is_copy: bool,
+}
+
+impl Publication {
+    /// Attaches the config's history from another registry.
+    pub(in crate::service) fn with_history(mut self, earlier: Vec<ImportedChange>) -> Publication {
+        self.publish.imported_history = earlier;
+        self
+    }
+
+    /// Marks the content as already in use by applications elsewhere.
+    pub(in crate::service) fn mark_as_imported(mut self) -> Publication {
+        self.is_copy = true;
+        self
+    }
+}
+
+/// A set of config or AI registry changes that are applied atomically. The default is empty.
+#[derive(Clone, Debug, Default)]
+pub struct Release {
+    pub(super) steps: Vec<Step>,
+    pub(super) entry_kind: ReleaseEntryKind,
+    /// Whether all contents are imported from a registry or backup, so syntax errors do not reject them.
+    pub(super) is_copy: bool,
+    /// The MCP server, agent, prompt or skill that is changed. Its permission applies instead of those of its configs.
+    pub(super) subject: Option<(NamespaceId, String)>,
+}
+
+/// The kind of log entry that a release becomes.
+#[derive(Clone, Debug, Default)]
+pub(super) enum ReleaseEntryKind {
+    /// Any number of config publishes and removals, applied atomically.
+    #[default]
+    Batch,
+    /// A single publish or removal, as SDKs send it. Supported at every feature level.
+    Single,
+    /// Removals of configs that still have these IDs. Supported at every feature level.
+    RemoveByIds(Vec<ConfigId>),
+    /// A change of a prompt or a skill, without config changes.
+    Resource(Box<AiResourceWrite>),
+}
+
+impl From<Publication> for Release {
+    fn from(Publication { publish, is_copy }: Publication) -> Release {
+        Release {
+            is_copy,
+            ..Release::from_single_change(StepChange::Publish(publish))
+        }
+    }
+}
+
+impl From<Removal> for Release {
+    fn from(removal: Removal) -> Release {
+        Release::from_single_change(StepChange::Remove(removal))
+    }
+}
+
+impl From<AiResourceWrite> for Release {
+    fn from(put: AiResourceWrite) -> Release {
+        Release {
+            subject: Some((put.key.namespace.clone(), put.key.name.to_string())),
+            entry_kind: ReleaseEntryKind::Resource(Box::new(put)),
+            ..Release::default()
+        }
+    }
+}
+
+impl Release {
+    fn from_single_change(change: StepChange) -> Release {
+        Release {
+            steps: vec![Step {
+                change,
+                expected: StepPrecondition::Any,
+            }],
+            entry_kind: ReleaseEntryKind::Single,
+            ..Release::default()
+        }
+    }
+
+    /// Removes configs that were selected from a list. A config that has been deleted and recreated since is kept.
+    pub(in crate::service) fn from_selected_removals(
+        chosen: impl Iterator<Item = (Removal, ConfigId)>,
+    ) -> Release {
+        let steps = chosen.map(|(removal, id)| (Step::remove(removal, StepPrecondition::Any), id));
+        let (steps, ids) = steps.unzip();
+        Release {
+            steps,
+            entry_kind: ReleaseEntryKind::RemoveByIds(ids),
+            ..Release::default()
+        }
+    }
+
+    /// Starts a release of the configs that make up an MCP server or an agent.
+    pub(in crate::service) fn for_ai_entry(namespace: &NamespaceId, name: &str) -> Release {
+        Release {
+            subject: Some((namespace.clone(), name.to_owned())),
+            ..Release::default()
+        }
+    }
+
+    /// Adds a config publish to the release. `expected` replaces the precondition of the request (`casMd5`).
+    pub fn publish(&mut self, publication: Publication, expected: StepPrecondition) {
+        let publish = Publish {
+            precondition: PublishPrecondition::None,
+            imported_history: Vec::new(),
+            ..*publication.publish
+        };
+        self.steps.push(Step::publish(publish, expected));
+    }
+
+    /// Adds a config removal to the release. It is not an error if there is nothing to remove, unless
+    /// `expected` requires it.
+    pub fn remove(&mut self, removal: Removal, expected: StepPrecondition) {
+        self.steps.push(Step::remove(removal, expected));
+    }
+
+    /// Whether the release changes nothing.
+    pub fn is_empty(&self) -> bool {
+        self.steps.is_empty() && !matches!(self.entry_kind, ReleaseEntryKind::Resource(_))
+    }
+
+    /// Splits a large release into parts that fit one log entry each.
+    pub(in crate::service) fn into_parts(self) -> Vec<Release> {
+        let (mut parts, mut bytes) = (Vec::<Release>::new(), 0);
+        for step in self.steps {
+            let size = match &step.change {
+                StepChange::Publish(publish) => publish.content.len(),
+                StepChange::Remove(_) => 0,
+            };
+            bytes += size;
+            match parts.last_mut() {
+                Some(part) if part.steps.len() < BATCH_STEPS_MAX && bytes <= PART_BYTES_MAX => {
+                    part.steps.push(step)
+                }
+                _ => {
+                    bytes = size;
+                    parts.push(Release {
+                        steps: vec![step],
+                        entry_kind: ReleaseEntryKind::Batch,
+                        is_copy: self.is_copy,
+                        subject: self.subject.clone(),
+                    });
+                }
+            }
+        }
+        parts
+    }
+
+    /// Converts the release into the form that a proposal can store: the `casMd5` of a single publish becomes
+    /// a step precondition.
+    pub(super) fn prepare_for_proposal(&mut self) {
+        for step in &mut self.steps {
+            let StepChange::Publish(publish) = &mut step.change else {
+                continue;
+            };
+            publish.imported_history.clear();
+            if let PublishPrecondition::Md5(md5) =
+                std::mem::replace(&mut publish.precondition, PublishPrecondition::None)
+            {
+                step.expected = match md5 {
+                    md5 if md5 == Md5([0; 16]) => StepPrecondition::Absent,
+                    md5 => StepPrecondition::Content(md5),
+                };
+            }
+        }
+        if !matches!(self.entry_kind, ReleaseEntryKind::Resource(_)) {
+            self.entry_kind = ReleaseEntryKind::Batch;
+        }
+    }
+
+    /// Converts the release into a command for the Raft log.
+    pub(super) fn into_command(mut self) -> Command {
+        match self.entry_kind {
+            ReleaseEntryKind::Resource(put) => Command::Resource(put),
+            ReleaseEntryKind::Batch => Command::ConfigBatch(self.steps),
+            ReleaseEntryKind::Single => match self.steps.pop().map(|step| step.change) {
+                Some(StepChange::Publish(publish)) => Command::ConfigPut(publish),
+                Some(StepChange::Remove(removal)) => Command::ConfigRemove(removal),
+                None => Command::ConfigBatch(Vec::new()),
+            },
+            ReleaseEntryKind::RemoveByIds(ids) => {
+                let first = self.steps.first_mut().map(|step| step.authorship_mut().clone());
+                let keys = self.steps.iter().map(|step| step.key().clone());
+                Command::ConfigRemoveBatch {
+                    configs: keys.zip(ids).collect(),
+                    authorship: first.unwrap_or_default(),
+                }
+            }
+        }
+    }
+}

@@ -1,0 +1,220 @@
+//! Import, `follow` and export share one last-synced state: the data that both registries had in common. A
+//! second server stands in for Nacos; `tests/suites/migration` runs the same steps against its mock and
+//! against real Nacos.
+
+use super::auth_server::{PASSWORD, TestServer};
+use support::wait::wait_until_blocking;
+
+/// A local cluster that has imported the configs `a` to `f` and one instance of each of `db` and `cache`.
+struct ImportedCluster {
+    target: TestServer,
+    source: TestServer,
+    /// The address of the other registry, with its credentials.
+    remote: String,
+}
+
+impl ImportedCluster {
+    fn start() -> ImportedCluster {
+        let (target, source) = (TestServer::start(), TestServer::start());
+        ["a", "b", "c", "d", "e", "f"]
+            .iter()
+            .for_each(|name| put_config(&source, name, "old"));
+        source.run_ok("service register db 10.0.0.1:80");
+        source.run_ok("service register cache 10.0.0.1:80");
+        let remote = format!(
+            "{} --remote-user nacos --remote-password {PASSWORD}",
+            source.url()
+        );
+        target.run_ok(&format!("import nacos {remote} --without-users"));
+        ImportedCluster {
+            target,
+            source,
+            remote,
+        }
+    }
+
+    /// Changes configs and instances so that the local and remote registries diverge in every way.
+    fn make_diverging_changes(&self) {
+        let (here, there) = (&self.target, &self.source);
+        put_config(here, "a", "here");
+        put_config(there, "b", "there");
+        here.run_ok("config rm c");
+        there.run_ok("config rm d");
+        put_config(here, "e", "here");
+        put_config(there, "e", "there");
+        here.run_ok("service deregister db 10.0.0.1:80");
+        there.run_ok("service deregister cache 10.0.0.1:80");
+    }
+}
+
+fn put_config(server: &TestServer, name: &str, content: &str) {
+    server.send_admin_request(
+        "POST",
+        &format!("/v1/cs/configs?group=DEFAULT_GROUP&dataId={name}&content={content}"),
+    );
+}
+
+/// Returns the contents of configs `a` to `f`, and the instance counts of services `db` and `cache`.
+fn registry_state(server: &TestServer) -> String {
+    let get = |target: String| server.node.send_request("GET", &format!("/nacos/v1{target}"));
+    let configs = ["a", "b", "c", "d", "e", "f"]
+        .map(|name| get(format!("/cs/configs?group=DEFAULT_GROUP&dataId={name}")));
+    let configs = configs.map(|response| {
+        if response.status == 200 {
+            response.body
+        } else {
+            "-".to_owned()
+        }
+    });
+    let instances = ["db", "cache"].map(|name| {
+        get(format!("/ns/instance/list?serviceName={name}"))
+            .body
+            .matches("\"port\"")
+            .count()
+    });
+    format!("{} {instances:?}", configs.join(" "))
+}
+
+#[test]
+fn sync_reports_its_writes_and_keeps_local_and_remote_changes() {
+    let sides = ImportedCluster::start();
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &sides;
+    sides.make_diverging_changes();
+    let (before, planned) = (
+        registry_state(source),
+        target.run_ok(&format!("follow nacos {remote} --dry-run")),
+    );
+    let to_there = "\n~ config public/DEFAULT_GROUP/a\n- config public/DEFAULT_GROUP/c\n- instance 10.0.0.1:80:DEFAULT of public/DEFAULT_GROUP/db\n";
+    assert!(
+        planned.starts_with("3 writes") && planned.contains(to_there),
+        "{planned}"
+    );
+    assert!(
+        planned.contains("~ config public/DEFAULT_GROUP/e (conflict)"),
+        "{planned}"
+    );
+    assert_eq!(registry_state(source), before);
+    source
+        .run("config get rnacos.follow")
+        .assert_exit(1, "rnacos.follow not found");
+    assert!(
+        target
+            .run_ok(&format!("follow nacos {remote}"))
+            .contains(to_there)
+    );
+    for side in [target, source] {
+        wait_until_blocking("both sides have all changes", || {
+            registry_state(side) == "here there - - there old [0, 0]"
+        });
+    }
+    let status = target.run_ok("follow status");
+    let conflicts: Vec<_> = status
+        .lines()
+        .filter(|line| line.starts_with("conflict"))
+        .collect();
+    assert_eq!(
+        conflicts,
+        ["conflict (changed on both sides): public/DEFAULT_GROUP/e"]
+    );
+
+    // The last-synced state is kept after the registry sync stops.
+    wait_until_blocking("following ends", || target.run("follow finish").code == 0);
+    wait_until_blocking("the task is gone", || target.run("follow status").code == 1);
+    put_config(source, "a", "newer");
+    target.run_ok(&format!(
+        "export nacos {remote} --policy overwrite --prune --without-users"
+    ));
+    assert_eq!(registry_state(source), "newer there - - there old [0, 0]");
+}
+
+#[test]
+fn export_and_import_keep_target_only_changes() {
+    let sides = ImportedCluster::start();
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &sides;
+    sides.make_diverging_changes();
+    let exported = target.run_ok(&format!(
+        "export nacos {remote} --policy overwrite --prune --without-users"
+    ));
+    assert_eq!(registry_state(source), "here there - - here old [0, 0]");
+    assert_eq!(exported.matches("conflict").count(), 1, "{exported}");
+    put_config(target, "a", "newer");
+    target.run_ok("config rm f");
+    target.run_ok(&format!(
+        "import nacos {remote} --policy overwrite --without-users"
+    ));
+    assert_eq!(registry_state(target), "newer there - old here - [0, 1]");
+    target.run_ok(&format!(
+        "import nacos {remote} --policy overwrite --without-users --ignore-base"
+    ));
+    assert_eq!(registry_state(target), "here there - old here old [0, 1]");
+}
+
+#[test]
+fn export_reports_item_created_on_both_sides_as_conflict() {
+    let ImportedCluster {
+        target,
+        source,
+        remote,
+    } = &ImportedCluster::start();
+    put_config(target, "new", "here");
+    put_config(source, "new", "there");
+    let exported = target.run_ok(&format!(
+        "export nacos {remote} --policy overwrite --without-users"
+    ));
+    let conflicts: Vec<_> = exported
+        .lines()
+        .filter(|line| line.contains("conflict"))
+        .collect();
+    assert!(
+        matches!(conflicts[..], [line] if line.contains("/new")),
+        "{exported}"
+    );
+}
+
+#[test]
+fn last_synced_state_does_not_apply_to_another_registry() {
+    let (sides, empty) = (ImportedCluster::start(), TestServer::start());
+    let remote = format!("{} --remote-user nacos --remote-password {PASSWORD}", empty.url());
+    let planned = sides.target.run_ok(&format!("follow nacos {remote} --dry-run"));
+    assert!(
+        planned.starts_with("There is no last-synced state") && planned.contains("0 writes to this cluster"),
+        "{planned}"
+    );
+    sides
+        .target
+        .run_ok(&format!("export nacos {remote} --without-users"));
+    assert_eq!(registry_state(&empty), "old old old old old old [1, 1]");
+    // The last-synced state still applies to the same registry under another name.
+    sides.source.run_ok("config rm a");
+    let planned = sides.target.run_ok(&format!(
+        "follow nacos {} --dry-run",
+        sides.remote.replace("127.0.0.1", "localhost")
+    ));
+    assert!(
+        planned.contains("1 write to this cluster:\n- config public/DEFAULT_GROUP/a"),
+        "{planned}"
+    );
+}
+
+#[test]
+fn read_only_replica_syncs_config_type_change() {
+    let (here, there) = (TestServer::start(), TestServer::start());
+    there.run_ok("config put a one -n prod --type text");
+    here.run_ok(&format!(
+        "follow rnacos {} --remote-user nacos --remote-password {PASSWORD} --namespaces prod",
+        there.url()
+    ));
+    wait_until_blocking("it is copied", || here.run("config get a -n prod").code == 0);
+    there.run_ok("config put a one -n prod --type yaml");
+    wait_until_blocking("its type is copied", || {
+        here.run_ok("config ls -n prod").contains("yaml")
+    });
+}

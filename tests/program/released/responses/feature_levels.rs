@@ -1,0 +1,57 @@
+//! Recorded requests for the APIs that require cluster feature level 3 or later.
+
+use serde_json::{Map, Value, json};
+use support::process::Node;
+
+use super::body_as_json;
+
+const FEATURE_LEVEL_3_REQUESTS: [(&str, &str); 9] = [
+    ("syntax", "/v3/console/rnacos/syntax?namespaceId=team-a"),
+    ("approvals", "/v3/console/rnacos/approvals?namespaceId=team-a"),
+    ("proposals", "/v3/console/rnacos/proposals"),
+    ("webhooks", "/v3/console/rnacos/webhooks"),
+    ("mcp", "/v3/admin/ai/mcp?mcpName=weather"),
+    ("agent", "/v3/admin/ai/a2a?agentName=travel"),
+    ("prompt", "/v3/client/ai/prompt?promptKey=summary"),
+    (
+        "prompt versions",
+        "/v3/admin/ai/prompt/versions?promptKey=summary",
+    ),
+    ("skill", "/v3/admin/ai/skills?skillName=tidy-up"),
+];
+
+const FEATURE_LEVEL_4_REQUESTS: [(&str, &str); 4] = [
+    ("limits", "/v3/console/rnacos/limits"),
+    ("namespaces", "/v3/console/rnacos/namespaces"),
+    ("ended proposals", "/v3/console/rnacos/proposals?ended=true"),
+    (
+        "history",
+        "/v3/admin/cs/history/list?namespaceId=team-b&groupName=R&dataId=a.yaml&pageNo=1&pageSize=20",
+    ),
+];
+
+/// Returns the responses that the administrator with `token` gets for those requests that were recorded.
+pub(super) fn collect_responses(node: &Node, token: &str, stored: &Map<String, Value>) -> Map<String, Value> {
+    let ask = |(name, target): (String, &str)| {
+        let response = node.send_request_with_token(token, "GET", &format!("/nacos{target}"));
+        let body = match response.status {
+            200 => body_as_json(&response.body)["data"].take(),
+            _ => response.body.into(),
+        };
+        (name, json!([response.status, body]))
+    };
+    let levels = [
+        (3, &FEATURE_LEVEL_3_REQUESTS[..]),
+        (4, &FEATURE_LEVEL_4_REQUESTS[..]),
+    ]
+    .into_iter();
+    let questions = levels.flat_map(|(level, questions)| {
+        questions
+            .iter()
+            .map(move |(name, target)| (format!("level {level} {name}"), *target))
+    });
+    questions
+        .filter(|(name, _)| stored.contains_key(name))
+        .map(ask)
+        .collect()
+}

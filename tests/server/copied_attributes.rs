@@ -1,0 +1,387 @@
+//! Every way in which the server copies a config preserves all its attributes.
+//!
+//! Goal: the data key of an encrypted config, or any other attribute, is never lost. Method: a config with every
+//! attribute goes through each way of copying, and the entire copy is compared. [`all_attribute_fields`] lists each field of
+//! `Attributes`, so a new field causes a compile error here until it has a value.
+
+use std::net::SocketAddr;
+
+use bytes::Bytes;
+use domain::model::{Attributes, ConfigType};
+use domain::state::FEATURE_LEVEL_MAX;
+use engine::settings::Settings;
+use form_urlencoded::Serializer;
+use http_body_util::{BodyExt as _, Full};
+use hyper::client::conn::http1;
+use hyper_util::rt::TokioIo;
+use rnacos::server::Server;
+use serde_json::{Value, json};
+use support::wait::wait_until;
+use tempfile::TempDir;
+use tokio::net::TcpStream;
+
+const CONTENT: &str = "AAAA";
+const DATA_ID: &str = "cipher-aes-db.yaml";
+
+/// A value for each attribute, as form fields of a publish.
+fn all_attribute_fields() -> Vec<(&'static str, String)> {
+    let Attributes {
+        kind,
+        app_name,
+        tags,
+        description,
+        purpose,
+        effect,
+        schema,
+        encrypted_data_key,
+    } = Attributes {
+        kind: ConfigType::Yaml,
+        app_name: "shop: a=b".into(),
+        tags: vec!["t1".into(), "t 2".into()],
+        description: Some("it's\n\"about\" 数据库".into()),
+        purpose: Some("use".into()),
+        effect: Some(" effect ".into()),
+        schema: Some("{\"type\":\"object\"}".into()),
+        encrypted_data_key: "KEY+/=".into(),
+    };
+    let given = |text: Option<Box<str>>| text.expect("a value").into_string();
+    vec![
+        ("type", kind.as_str().to_owned()),
+        ("appName", app_name.into_string()),
+        ("configTags", tags.join(",")),
+        ("desc", given(description)),
+        ("use", given(purpose)),
+        ("effect", given(effect)),
+        ("schema", given(schema)),
+        ("encryptedDataKey", encrypted_data_key.into_string()),
+    ]
+}
+
+struct CopyFixture {
+    server: Server,
+    _dir: TempDir,
+}
+
+impl CopyFixture {
+    /// A server at the newest feature level, with the namespaces `from` and `to`.
+    async fn open() -> CopyFixture {
+        let dir = tempfile::tempdir().expect("a directory");
+        let settings = [
+            ("RNACOS_DATA_DIR", dir.path().to_str().expect("a path")),
+            ("RNACOS_SDK_HOST", "127.0.0.1"),
+            ("RNACOS_HTTP_PORT", "0"),
+            ("RNACOS_ENABLE_CONSOLE_AUTH", "false"),
+        ];
+        let server = Server::start(Settings::with(&settings).expect("settings"));
+        let shop = CopyFixture {
+            server: server.await.expect("a server"),
+            _dir: dir,
+        };
+        let level = format!("rnacos_feature_level {FEATURE_LEVEL_MAX}");
+        wait_until(&level, async || {
+            body_to_string(&shop.send("GET", "/metrics", &[]).await).contains(&level)
+        })
+        .await;
+        for id in ["from", "to"] {
+            let fields = [("namespaceId", id), ("namespaceName", id)];
+            shop.request_data("POST", "/v3/admin/core/namespace", &fields)
+                .await;
+        }
+        shop
+    }
+
+    /// Sends a request and returns the response body.
+    async fn exchange(&self, request: http::Request<Full<Bytes>>) -> Bytes {
+        let address: SocketAddr = self.server.http_address();
+        let socket = TcpStream::connect(address).await.expect("the server accepts");
+        let (mut sender, connection) = http1::handshake(TokioIo::new(socket))
+            .await
+            .expect("a connection");
+        tokio::spawn(connection);
+        let what = request.uri().to_string();
+        let response = sender.send_request(request).await.expect("a response");
+        let status = response.status();
+        let body = response.into_body().collect().await.expect("a body").to_bytes();
+        assert_eq!(status, 200, "{what}: {}", body_to_string(&body));
+        body
+    }
+
+    async fn send(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Bytes {
+        let form = Serializer::new(String::new()).extend_pairs(fields).finish();
+        let is_form = method == "POST";
+        let target = if is_form {
+            format!("/nacos{path}")
+        } else {
+            format!("/nacos{path}?{form}")
+        };
+        let request = http::Request::builder()
+            .method(method)
+            .uri(target)
+            .header("host", "x")
+            .header("content-type", "application/x-www-form-urlencoded");
+        let body = if is_form { Bytes::from(form) } else { Bytes::new() };
+        self.exchange(request.body(Full::new(body)).expect("a request"))
+            .await
+    }
+
+    /// Returns the `data` field of the response. The API also reports rejections with status 200.
+    async fn request_data(&self, method: &str, path: &str, fields: &[(&str, &str)]) -> Value {
+        response_data(path, &self.send(method, path, fields).await)
+    }
+
+    async fn publish(&self, namespace: &str, content: &str, attributes: &[(&str, String)]) {
+        let mut fields = vec![("content", content), ("copy", "true")];
+        fields.extend(config_key_params(namespace));
+        fields.extend(attributes.iter().map(|(name, text)| (*name, text.as_str())));
+        self.request_data("POST", "/v3/admin/cs/config", &fields).await;
+    }
+
+    async fn config_id(&self, namespace: &str) -> String {
+        let config = self
+            .request_data("GET", "/v3/admin/cs/config", &config_key_params(namespace))
+            .await;
+        config["id"].as_str().expect("an id").to_owned()
+    }
+
+    /// Uploads a file into the namespace `to`.
+    async fn import(&self, path: &str, file: &[u8]) {
+        let head = "--b\r\ncontent-disposition: form-data; name=\"file\"; filename=\"x.zip\"\r\n\r\n";
+        let body = [head.as_bytes(), file, b"\r\n--b--\r\n"].concat();
+        let request = http::Request::post(format!("/nacos{path}"))
+            .header("host", "x")
+            .header("content-type", "multipart/form-data; boundary=b");
+        let done = self
+            .exchange(request.body(Full::new(body.into())).expect("a request"))
+            .await;
+        assert_eq!(
+            response_data(path, &done)["succCount"],
+            1,
+            "{path}: {}",
+            body_to_string(&done)
+        );
+    }
+
+    async fn clone_config(&self, path: &str) {
+        let chosen = json!([{"cfgId": self.config_id("from").await}]).to_string();
+        let request = http::Request::post(format!("/nacos{path}"))
+            .header("host", "x")
+            .header("content-type", "application/json");
+        let done = self
+            .exchange(request.body(Full::new(chosen.into())).expect("a request"))
+            .await;
+        assert_eq!(
+            response_data(path, &done)["succCount"],
+            1,
+            "{path}: {}",
+            body_to_string(&done)
+        );
+    }
+
+    /// Republishes the newest history entry of the config in the namespace `to`.
+    async fn roll_back(&self) {
+        let rows = [config_key_params("to"), vec![("pageNo", "1"), ("pageSize", "1")]].concat();
+        let rows = self.request_data("GET", "/v3/admin/cs/history/list", &rows).await;
+        let id = rows["pageItems"][0]["id"].as_str().expect("a row").to_owned();
+        let row = [config_key_params("to"), vec![("nid", id.as_str())]].concat();
+        let row = self.request_data("GET", "/v3/admin/cs/history", &row).await;
+        self.publish(
+            "to",
+            row["content"].as_str().expect("a text"),
+            &attributes_to_form_fields(&row["attributes"]),
+        )
+        .await;
+    }
+
+    /// Content and attributes of the config in a namespace.
+    async fn content_and_attributes(&self, namespace: &str) -> (String, Value) {
+        let config = self
+            .request_data("GET", "/v3/admin/cs/config", &config_key_params(namespace))
+            .await;
+        let mut listed = config_key_params(namespace);
+        listed.push(("attributes", "true"));
+        let line = self.send("GET", "/v3/admin/cs/config/names", &listed).await;
+        let line: Value = serde_json::from_slice(&line).expect("one line");
+        (
+            config["content"].as_str().expect("a text").to_owned(),
+            line[4].clone(),
+        )
+    }
+}
+
+fn body_to_string(body: &[u8]) -> String {
+    String::from_utf8_lossy(body).into_owned()
+}
+
+fn response_data(path: &str, body: &[u8]) -> Value {
+    let response: Value = serde_json::from_slice(body).expect("JSON");
+    assert!(
+        [0, 200].map(Value::from).contains(&response["code"]),
+        "{path}: {response}"
+    );
+    response["data"].clone()
+}
+
+fn config_key_params(namespace: &str) -> Vec<(&str, &str)> {
+    vec![
+        ("dataId", DATA_ID),
+        ("groupName", "g"),
+        ("namespaceId", namespace),
+    ]
+}
+
+/// Converts the attributes in a response to form fields. A client sends them back as it received them.
+fn attributes_to_form_fields(attributes: &Value) -> Vec<(&str, String)> {
+    let attributes = attributes.as_object().expect("attributes").iter();
+    let given = attributes.filter_map(|(name, text)| Some((name.as_str(), text.as_str()?.to_owned())));
+    given.collect()
+}
+
+/// Nacos 3.3 distinguishes an empty string from an unset value.
+#[tokio::test(flavor = "multi_thread")]
+async fn copies_preserve_empty_attribute_values() {
+    let shop = CopyFixture::open().await;
+    shop.publish("from", CONTENT, &[("schema", String::new())]).await;
+    let changed = [config_key_params("from"), vec![("desc", "")]].concat();
+    shop.request_data("PUT", "/v3/admin/cs/config/metadata", &changed)
+        .await;
+    let original = shop.content_and_attributes("from").await;
+    let texts = ["schema", "desc", "use"].map(|name| original.1[name].clone());
+    assert_eq!(texts, [json!(""), json!(""), Value::Null]);
+    shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to")
+        .await;
+    assert_eq!(shop.content_and_attributes("to").await, original, "clone");
+    let file = shop
+        .send("GET", "/v3/admin/cs/config/export", &config_key_params("from"))
+        .await;
+    shop.import(
+        "/v3/admin/cs/config/import?namespaceId=to&policy=OVERWRITE",
+        &file,
+    )
+    .await;
+    assert_eq!(
+        shop.content_and_attributes("to").await,
+        original,
+        "export and import"
+    );
+    assert!(shop.server.stop().await, "the server stops in order");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_copy_method_preserves_all_attributes() {
+    let shop = CopyFixture::open().await;
+    let attributes = all_attribute_fields();
+    shop.publish("from", CONTENT, &attributes).await;
+    let original = shop.content_and_attributes("from").await;
+    let given = attributes
+        .iter()
+        .map(|(name, text)| ((*name).to_owned(), text.as_str().into()));
+    assert_eq!(
+        original,
+        (CONTENT.to_owned(), Value::Object(given.collect())),
+        "publishing"
+    );
+
+    let export = [
+        config_key_params("from"),
+        vec![("tenant", "from"), ("group", "g"), ("ids", "")],
+    ]
+    .concat();
+    let with = |more: &[(&'static str, &'static str)]| [export.clone(), more.to_vec()].concat();
+    let (exported, v1) = (with(&[]), with(&[("exportV2", "true")]));
+    for way in [
+        "clone, v1",
+        "clone, v3",
+        "clone, console",
+        "export and import, v1",
+        "export and import, v3",
+        "export and import, console",
+        "reading and publishing",
+        "changing the description",
+        "rolling back a change",
+        "restoring a deleted config",
+        "rolling back a creation",
+        "a variant",
+    ] {
+        shop.request_data("DELETE", "/v3/admin/cs/config", &config_key_params("to"))
+            .await;
+        match way {
+            "clone, v1" => shop.clone_config("/v1/cs/configs?clone=true&tenant=to").await,
+            "clone, v3" => {
+                shop.clone_config("/v3/admin/cs/config/clone?namespaceId=to")
+                    .await
+            }
+            "clone, console" => {
+                shop.clone_config("/v3/console/cs/config/clone?targetNamespaceId=to")
+                    .await
+            }
+            "export and import, v1" => {
+                let file = shop.send("GET", "/v1/cs/configs", &v1).await;
+                shop.import("/v1/cs/configs?import=true&namespace=to", &file)
+                    .await;
+            }
+            "export and import, v3" => {
+                let file = shop.send("GET", "/v3/admin/cs/config/export", &exported).await;
+                shop.import("/v3/admin/cs/config/import?namespaceId=to", &file)
+                    .await;
+            }
+            "export and import, console" => {
+                let file = shop.send("GET", "/v3/console/cs/config/export2", &exported).await;
+                shop.import("/v3/console/cs/config/import?namespaceId=to", &file)
+                    .await;
+            }
+            "reading and publishing" => {
+                let (content, attributes) = shop.content_and_attributes("from").await;
+                shop.publish("to", &content, &attributes_to_form_fields(&attributes))
+                    .await;
+            }
+            "changing the description" => {
+                let mut before = attributes.clone();
+                before.retain(|(name, _)| *name != "desc");
+                shop.publish("to", CONTENT, &before).await;
+                let description = attributes.iter().find(|(name, _)| *name == "desc");
+                let description = &description.expect("a description").1;
+                let changed = [config_key_params("to"), vec![("desc", description.as_str())]].concat();
+                shop.request_data("PUT", "/v3/admin/cs/config/metadata", &changed)
+                    .await;
+            }
+            "rolling back a change" => {
+                shop.publish("to", CONTENT, &attributes).await;
+                shop.publish("to", "another text", &[("configTags", String::new())])
+                    .await;
+                shop.roll_back().await;
+            }
+            "restoring a deleted config" => {
+                shop.publish("to", CONTENT, &attributes).await;
+                shop.request_data("DELETE", "/v3/admin/cs/config", &config_key_params("to"))
+                    .await;
+                shop.roll_back().await;
+            }
+            "a variant" => {
+                let mut fields = vec![("content", "beta"), ("copy", "true")];
+                fields.extend([
+                    ("grayName", "beta"),
+                    ("grayType", "beta"),
+                    ("grayRuleExp", "10.0.0.1"),
+                ]);
+                fields.extend(config_key_params("to"));
+                fields.extend(attributes.iter().map(|(name, text)| (*name, text.as_str())));
+                shop.request_data("POST", "/v3/admin/cs/config/gray", &fields)
+                    .await;
+                let variants = shop
+                    .request_data("GET", "/v3/admin/cs/config/gray", &config_key_params("to"))
+                    .await;
+                for (name, text) in &attributes {
+                    assert_eq!(variants[0][name], text.as_str(), "{name} of a variant");
+                }
+                shop.publish("to", CONTENT, &attributes).await;
+            }
+            "rolling back a creation" => {
+                shop.publish("to", CONTENT, &attributes).await;
+                shop.roll_back().await;
+            }
+            other => panic!("{other} is not done"),
+        }
+        assert_eq!(shop.content_and_attributes("to").await, original, "{way}");
+    }
+    assert!(shop.server.stop().await, "the server stops in order");
+}
