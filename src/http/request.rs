@@ -125,7 +125,7 @@ impl Request {
             ProxyInfo::Forwarded(address) => address,
             ProxyInfo::Direct | ProxyInfo::Nat => self.peer.ip(),
         };
-        address.to_canonical().to_string()
+        domain::model::address::format_ip(address)
     }
 
     fn client_ip_from_headers(&self) -> Option<&str> {
@@ -201,7 +201,10 @@ pub(super) mod tests {
             Some("1")
         );
         assert_eq!(
-            test_request(Method::POST, "/", &[], "a=1").params().unwrap().get("a"),
+            test_request(Method::POST, "/", &[], "a=1")
+                .params()
+                .unwrap()
+                .get("a"),
             Some("1")
         );
         let json = [("content-type", "application/json")];

@@ -157,8 +157,8 @@ fn encode_checked_payload<M: Message>(message: &M) -> Payload {
 fn contains_json_null(value: &serde_json::Value) -> bool {
     match value {
         serde_json::Value::Null => true,
-        serde_json::Value::Array(items) => items.iter().any(has_null),
-        serde_json::Value::Object(fields) => fields.values().any(has_null),
+        serde_json::Value::Array(items) => items.iter().any(contains_json_null),
+        serde_json::Value::Object(fields) => fields.values().any(contains_json_null),
         _ => false,
     }
 }
@@ -251,7 +251,10 @@ pub fn seeds() -> Vec<(String, Vec<u8>)> {
             "seed-unknown-fields".to_owned(),
             [b"\x08\x05\x4a\x02hi\x7b\x7c".as_slice(), &query[5..]].concat(),
         ),
-        ("seed-http".to_owned(), encode_frame(b"GET / HTTP/1.1\r\n\r\n").to_vec()),
+        (
+            "seed-http".to_owned(),
+            encode_frame(b"GET / HTTP/1.1\r\n\r\n").to_vec(),
+        ),
     ];
     for (name, text) in texts {
         seeds.push((format!("seed-text-{name}"), text.as_bytes().to_vec()));

@@ -258,7 +258,9 @@ impl Command {
                 },
             ) => Feature::OrderedRetention.level(),
             (_, Command::Follow(edit)) if edit.requires_feature_level_5() => Feature::SyncBase.level(),
-            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => Feature::ProposalChecks.level(),
+            (_, Command::Proposal(edit)) if edit.requires_feature_level_4() => {
+                Feature::ProposalChecks.level()
+            }
             (_, Command::Follow(edit)) if edit.requires_feature_level_4() => Feature::SyncOptions.level(),
             (_, Command::Access(edit)) if matches!(**edit, DirectoryEdit::AccountStatus { .. }) => {
                 Feature::AccountStatus.level()
@@ -488,7 +490,8 @@ impl Command {
             } => Wire::TrimHistory(wire::TrimHistory {
                 before_ms: *before_ms,
                 rows_max: *rows_max,
-                retained: retained.map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
+                retained: retained
+                    .map(|HistoryRetentionBoundary { id, day }| wire::RetainedRow { nid: id, day }),
             }),
             Command::TrimAudit { before_ms, rows_max } => Wire::TrimAudit(wire::TrimAudit {
                 before_ms: *before_ms,
@@ -657,7 +660,7 @@ fn publish_from_wire(put: wire::ConfigPut) -> Result<Publish, CommandError> {
         None => PublishPrecondition::None,
         Some(md5) => PublishPrecondition::Md5(md5_from_wire(&md5)?),
     };
-    if std::str::from_utf8(&put.content).is_err() {
+    if simdutf8::basic::from_utf8(&put.content).is_err() {
         return Err(CommandError::Malformed("the content is not valid UTF-8"));
     }
     if put.earlier.len() > IMPORTED_HISTORY_MAX {

@@ -64,7 +64,7 @@ use super::command::{
 use super::dedup::{OUTCOME_BLOCK_SIZE, Session};
 use super::outcome::Outcome;
 use crate::config::{
-    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, PackedHistoryRange, Operation,
+    ConfigHistoryRow, ConfigId, Entry, EntryWithAuthor, Gray, HistoryId, Operation, PackedHistoryRange,
     VersionSelector,
 };
 use crate::follow::reason_without_credentials;
@@ -269,13 +269,13 @@ pub(super) fn encode_config(detail: &EntryWithAuthor) -> wire::ConfigRow {
         r#type: type_to_wire(*kind).into(),
         created_ms: entry.created_ms,
         modified_ms: entry.modified_ms,
-        app_name: app_name.to_string(),
+        app_name: app_name.as_ref().to_owned(),
         tags: tags.iter().map(|tag| tag.to_string()).collect(),
         description: optional_string_to_wire(description),
         purpose: optional_string_to_wire(purpose),
         effect: optional_string_to_wire(effect),
         schema: optional_string_to_wire(schema),
-        encrypted_data_key: encrypted_data_key.to_string(),
+        encrypted_data_key: encrypted_data_key.as_ref().to_owned(),
         user: detail.user.clone(),
         ip: detail.ip.clone(),
     }
@@ -390,10 +390,10 @@ pub(super) fn encode_gray_version(gray: &Gray) -> Bytes {
         r#type: type_to_wire(*kind).into(),
         created_ms: gray.created_ms,
         modified_ms: gray.modified_ms,
-        app_name: app_name.to_string(),
-        encrypted_data_key: encrypted_data_key.to_string(),
-        user: gray.user.to_string(),
-        ip: gray.ip.to_string(),
+        app_name: app_name.as_ref().to_owned(),
+        encrypted_data_key: encrypted_data_key.as_ref().to_owned(),
+        user: gray.user.as_ref().to_owned(),
+        ip: gray.ip.as_ref().to_owned(),
         rule: Some(rule_to_wire(&gray.rule)),
         // Below feature level 3, a gray version has none of these attributes.
         more: Some(extra_attributes_to_wire(&gray.attributes))
@@ -519,12 +519,12 @@ pub(super) fn encode_history_row(row: &ConfigHistoryRow, day: u64, is_own: bool)
         },
         md5: Bytes::copy_from_slice(row.md5.as_bytes()),
         r#type: type_to_wire(*kind).into(),
-        app_name: app_name.to_string(),
-        encrypted_data_key: encrypted_data_key.to_string(),
+        app_name: app_name.as_ref().to_owned(),
+        encrypted_data_key: encrypted_data_key.as_ref().to_owned(),
         at_ms: row.at_ms,
-        user: row.user.to_string(),
-        ip: row.ip.to_string(),
-        message: row.message.to_string(),
+        user: row.user.as_ref().to_owned(),
+        ip: row.ip.as_ref().to_owned(),
+        message: row.message.as_ref().to_owned(),
         day,
         content_follows,
         more: row
