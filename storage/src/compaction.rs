@@ -4,7 +4,7 @@
 //! worker would poison the database if the disk fills up or a table is corrupt. So this database has no worker, and
 //! this thread performs all compactions. If a compaction fails, the old tables stay valid.
 //!
-//! With enough space, `merge/plan.rs` selects the compaction. When space is low, everything is compacted as soon as
+//! With enough space, `compaction/plan.rs` selects the compaction. When space is low, everything is compacted as soon as
 //! there is a new run. Without space for that, the compaction is *blocked*, and deletions stay in memory until they
 //! shrink the compaction enough to fit. Corrupt tables are not compacted.
 

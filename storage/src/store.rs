@@ -30,7 +30,7 @@
 //!    accepts no new entries meanwhile. If the volume fills during a run, its files are deleted and it waits in the
 //!    same way. Any other failed write is fatal.
 //!
-//! fjall's background threads are disabled for this database, for the reason given in `merge.rs`.
+//! fjall's background threads are disabled for this database, for the reason given in `compaction.rs`.
 
 use std::path::PathBuf;
 use std::sync::atomic::{AtomicU64, Ordering::Relaxed};

@@ -11,7 +11,7 @@ const SHOWN = [
   'src/api_code.rs',
   'src/http',
   'src/service',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/reader/proposal.rs', 'state/rows/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/reader/proposal.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',
@@ -30,8 +30,8 @@ const OF_OTHERS = new RegExp(
     'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|src/service/ai[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|writing)',
-    'crates/client/src/(details|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
+    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
+    'crates/client/src/(gray_and_auth_lists|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
 );
@@ -40,7 +40,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 /** An error with its text, a notice, the text of a code, and why a node is not ready. */
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
-  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
   `\\b(?:text|sentence)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));

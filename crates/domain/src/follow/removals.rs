@@ -25,7 +25,7 @@ const REMOVAL_WINDOW_MS: u64 = 60_000;
 /// while it was running.
 const OBSERVED_REMOVALS_MAX: usize = 10;
 
-/// The clients that a deletion would affect.
+/// How deleting a synced config or instance would affect the clients that use it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum RemovalEffect {
     /// Other configs or instances remain.
