@@ -126,6 +126,7 @@ export const configs: Record<string, string> = {
   'Reverted to the previous version. Your changes are kept as a draft.': '已重新发布之前的内容。你的修改保留为草稿。',
   'Their gray releases are also stopped.': '它们的灰度也会一并停止。',
   'Config not found': '配置不存在',
+  'Your unpublished draft was restored. Discard it to see the current gray version.': '已恢复你未发布的草稿。放弃草稿即可查看当前的灰度版本。',
   'The gray version starts as a copy of the stable version.': '灰度版本最初是正式版本的副本。',
   'This config': '此配置',
   'This config was deleted': '此配置已被删除',

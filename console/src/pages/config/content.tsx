@@ -218,6 +218,12 @@ function Draft({ name, published, gray, addition }: DraftProps) {
           </button>
         </div>
       )}
+      {/* A draft outlives a stopped gray release, so it can reappear in the next one. */}
+      {gray && writing.isRestored && !theirs && !newer && (
+        <div className="note" role="status">
+          <p>{t('Your unpublished draft was restored. Discard it to see the current gray version.')}</p>
+        </div>
+      )}
       {publishing.sent && <Arrived sent={publishing.sent} hasDraft={writing.isChanged} onUndone={publishing.onUndone} />}
       {publishing.isUndone && (
         <div className="note good" role="status" ref={scrollIntoViewRef}>

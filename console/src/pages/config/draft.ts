@@ -36,6 +36,8 @@ export interface DraftState {
   fields: Fields;
   /** Whether content or fields differ from what is published. */
   isChanged: boolean;
+  /** Whether the editor opened with a saved draft that has not been published or discarded since. */
+  isRestored: boolean;
   /** Incremented when the page replaces the content, so that the editor reloads it. */
   edition: number;
   /** Incremented when the draft is published or discarded. */
@@ -149,6 +151,7 @@ export function useDraftState(name: DraftName, source: Base, published: Fields):
     text,
     fields,
     isChanged,
+    isRestored: begun !== null && round === 0 && isChanged,
     edition,
     round,
     typed,
