@@ -2,9 +2,9 @@ import { QueryClient, QueryClientProvider } from '@tanstack/react-query';
 import { StrictMode } from 'react';
 import { createRoot } from 'react-dom/client';
 import { HashRouter } from 'react-router';
-import { Refusal } from './api';
+import { ApiError } from './api';
 import { App } from './app';
-import './i18n';
+import { initLanguage } from './i18n';
 import { keepClicksOnTarget } from './lib/clicks';
 import './lib/theme';
 import './styles/index.css';
@@ -12,8 +12,8 @@ import './styles/index.css';
 const client = new QueryClient({
   defaultOptions: {
     queries: {
-      // What the server refuses stays refused; what did not reach it may the next time.
-      retry: (count, error) => count < 2 && error instanceof Refusal && (error.status === 0 || error.status === 503),
+      // Retry only network errors and HTTP 503.
+      retry: (count, error) => count < 2 && error instanceof ApiError && (error.status === 0 || error.status === 503),
       staleTime: 2_000,
       refetchOnWindowFocus: true,
     },
@@ -22,12 +22,14 @@ const client = new QueryClient({
 
 keepClicksOnTarget();
 
-createRoot(document.getElementById('root')!).render(
-  <StrictMode>
-    <QueryClientProvider client={client}>
-      <HashRouter>
-        <App />
-      </HashRouter>
-    </QueryClientProvider>
-  </StrictMode>,
-);
+void initLanguage().then(() => {
+  createRoot(document.getElementById('root')!).render(
+    <StrictMode>
+      <QueryClientProvider client={client}>
+        <HashRouter>
+          <App />
+        </HashRouter>
+      </QueryClientProvider>
+    </StrictMode>,
+  );
+});

@@ -6,7 +6,7 @@ import { OLD_PATHS, movedTo } from './lib/moved';
 import { type Part, part } from './lib/part';
 
 const PAGES: Record<string, Part> = {
-  '': part(() => import('./pages/overview'), 'Overview'),
+  '': part(() => import('./pages/overview'), 'Overview', { isFirstPage: true }),
   'configs': part(() => import('./pages/configs'), 'Configs'),
   'configs/deleted': part(() => import('./pages/deleted'), 'Deleted'),
   'configs/stages': part(() => import('./pages/stages'), 'Stages'),
@@ -39,7 +39,7 @@ const ROUTES = [
 
 const Routed = () => useRoutes(ROUTES);
 
-/** The page of the present address. While the next page is loaded, the router keeps the one before it. */
+/** Renders the current route. The previous page stays visible while the next one loads. */
 export function Pages() {
   const { pathname } = useLocation();
   const [hasFirst, setHasFirst] = useState(false);

@@ -2,7 +2,7 @@ import { readFileSync, existsSync, readdirSync, statSync } from 'node:fs';
 import i18next from 'i18next';
 import { beforeAll, expect, test } from 'vitest';
 import { findSyntaxIssue } from '../lib/check';
-import { inOwnWords, learnChinese } from './server';
+import { localizeMessage, loadChineseMessages } from './server';
 import { zh } from './zh';
 import { server } from './zh/server';
 
@@ -11,7 +11,7 @@ const SHOWN = [
   'src/api_code.rs',
   'src/http',
   'src/service',
-  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/reader/proposal.rs', 'state/rows/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
+  ...['access', 'ai/resource.rs', 'ai/skill.rs', 'archive', 'config', 'kinds/document.rs', 'model', 'namespace.rs', 'naming', 'overload/limit.rs', 'proposal', 'state/reader/proposal.rs', 'state/row_codec/proposal.rs', 'syntax'].map(name => `crates/domain/src/${name}`),
   'crates/engine/src/capacity/usage.rs',
   'crates/engine/src/error.rs',
   'crates/engine/src/consensus/handle.rs',
@@ -26,12 +26,12 @@ const SHOWN = [
 const OF_OTHERS = new RegExp(
   [
     'tests|bugs[.]rs',
-    // Programs and gateways publish servers and agents.
+    // MCP servers and agents are published by applications and gateways.
     'src/http/ai/(a2a|client|lifecycle|mcp|registry)|src/service/ai/(agents|http_clients|mcp|mcp_changes|mcp_services|store)[.]rs|src/service/ai[.]rs',
     'src/http/(cluster|form[.]rs|multipart|config/(capacity|client_metrics|history|listener|reading|v1|v2)|server/listener|naming/(admission|batch|heartbeat|catalog|health|metadata|params|prometheus))',
     'src/service/(fuzzy|naming[.]rs|config/watch|naming/(client|switches)[.]rs)',
-    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|writing)',
-    'crates/client/src/(details|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
+    'crates/migration/src/(archive|mysql|r_nacos/(data_dir|grants|tarball|replay|sqlite|writer)|remote_writes)',
+    'crates/client/src/(gray_and_auth_lists|grpc|history|http/tls|limits|listeners|watch_connection|gray_versions)',
     'crates/domain/src/(access/token|model/subnet|naming/(registry|replica)[./])',
   ].join('|'),
 );
@@ -40,7 +40,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 /** An error with its text, a notice, the text of a code, and why a node is not ready. */
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
-  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
   `\\b(?:text|sentence)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));
@@ -62,19 +62,19 @@ const said = new Set(
     .map(found => found[1]!.replace(/\\\n\s*/g, '').replaceAll('\\"', '"').replace(/\{[^{}]*\}/g, '{}'))
     // Settings of the raft core.
     .filter(text => !/_ticks|^\{\} must be at least/.test(text))
-    // A text of values alone says what they say.
+    // A message with only placeholders needs no translation.
     .filter(text => /[a-z]{2}/i.test(text.replaceAll('{}', '').replace(/^caused: |\\r\\n/, ''))),
 );
 
 beforeAll(async () => {
   await i18next.init({ lng: 'zh-CN', keySeparator: false, nsSeparator: false, resources: { 'zh-CN': { translation: zh } } });
-  await learnChinese();
+  await loadChineseMessages();
 });
 
 test('every message of the server that a page can show is translated', () => {
   expect(said.size).toBeGreaterThan(100);
   const isChinese = (text: string) => /\p{Script=Han}/u.test(text);
-  expect([...said].filter(text => !isChinese(inOwnWords(text.replaceAll('{}', '7'))))).toEqual([]);
+  expect([...said].filter(text => !isChinese(localizeMessage(text.replaceAll('{}', '7'))))).toEqual([]);
 });
 
 test('every translation has a message, or is a part of one', () => {
@@ -86,16 +86,16 @@ test('every translation has a message, or is a part of one', () => {
 });
 
 test('values stay, and those that are messages are translated too', () => {
-  expect(inOwnWords("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
-  expect(inOwnWords('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart')).toBe(
+  expect(localizeMessage("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
+  expect(localizeMessage('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart')).toBe(
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
   );
-  expect(inOwnWords('Code: 403, Message: token expired!.')).toBe('登录已过期');
-  expect(inOwnWords('something new')).toBe('Something new');
+  expect(localizeMessage('Code: 403, Message: token expired!.')).toBe('登录已过期');
+  expect(localizeMessage('something new')).toBe('Something new');
 });
 
 test('syntax errors of the server are Chinese in all their parts', () => {
-  const told = (why: string) => inOwnWords(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
+  const told = (why: string) => localizeMessage(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
   expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
   expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
   expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');
@@ -120,6 +120,6 @@ test('syntax errors that the browser finds are told in Chinese', () => {
     ['json', '{}}'],
     ['toml', 'a ='],
   ];
-  const told = texts.map(([type, text]) => [text, inOwnWords(findSyntaxIssue(type, text)?.message ?? '')]);
+  const told = texts.map(([type, text]) => [text, localizeMessage(findSyntaxIssue(type, text)?.message ?? '')]);
   expect(told.filter(([, words]) => !/\p{Script=Han}/u.test(words!))).toEqual([]);
 });

@@ -17,7 +17,7 @@ export interface DraftName extends ConfigName {
   gray: string;
 }
 
-/** What is typed beside the content. */
+/** Form fields other than the content. */
 export interface Fields {
   type: string;
   /** Reason for the change, for the history. */
@@ -30,20 +30,20 @@ export interface Fields {
 export interface Draft extends Partial<Fields> {
   /** MD5 of the published content that it began from; empty for a new config. */
   md5: string;
-  /** That content. */
+  /** The base content. */
   base: string;
   text: string;
   at: number;
 }
 
-/** As it is stored: large contents would not fit twice. */
+/** The stored form is a patch, because large content would not fit in storage twice. */
 interface Stored extends Omit<Draft, 'text' | 'base'> {
   /** Key of the published content in the same storage. */
   baseAt?: string;
   /** Older drafts have the published content, and the oldest ones also their own. */
   base?: string;
   text?: string;
-  /** What `base` has from here … */
+  /** The range of `base` from here … */
   from?: number;
   /** … to here is replaced by `typed`. */
   to?: number;
@@ -123,7 +123,7 @@ const ofAllTabs = (at: string): number[] =>
     .map(one => Number(one.slice(at.length + 1)))
     .sort((one, other) => one - other);
 
-export function keep(name: DraftName, draft: Draft | null): void {
+export function saveDraft(name: DraftName, draft: Draft | null): void {
   if (hasLoggedOut(name.user)) return;
   const at = key(name);
   const packed = draft && pack(draft);
@@ -144,7 +144,7 @@ export function keep(name: DraftName, draft: Draft | null): void {
   });
 }
 
-export function kept(name: DraftName): Draft | null {
+export function loadDraft(name: DraftName): Draft | null {
   dropOutlived(name.user);
   const at = key(name);
   const read = (storage: Storage, key: string): Draft | null => {
@@ -160,11 +160,11 @@ export function kept(name: DraftName): Draft | null {
 const ofUser = (storage: Storage, user: string | null): string[] => Object.keys(storage).filter(one => one.startsWith(`draft:[${JSON.stringify(user)},`));
 
 /** The event on which open editors write their drafts without waiting for a pause. */
-export const KEEP_NOW = 'keepdrafts';
+export const FLUSH_DRAFTS = 'keepdrafts';
 
 /** The configs of which this user has a draft in this browser, also one that was begun just now. */
 export function draftsOf(user: string | null): DraftName[] {
-  dispatchEvent(new Event(KEEP_NOW));
+  dispatchEvent(new Event(FLUSH_DRAFTS));
   dropOutlived(user);
   const keys = attempt(() => [localStorage, sessionStorage].flatMap(storage => ofUser(storage, user).filter(one => storage.getItem(one) !== 'null'))) ?? [];
   const names = keys.map(one => JSON.parse(one.slice('draft:'.length, one.lastIndexOf(']') + 1)) as [string | null, string, string, string, string]);
@@ -211,7 +211,7 @@ export function keepDraftsOf(user: string | null): void {
   attempt(() => localStorage.removeItem(AWAY + JSON.stringify(user)));
 }
 
-/** Follows the logouts of other tabs: at once, or when this tab is loaded again. */
+/** Applies logouts from other tabs, immediately or on the next reload. */
 function followLogouts(): void {
   for (const one of attempt(() => Object.keys(localStorage)) ?? []) if (one.startsWith(LOGOUT)) attempt(() => dropOutlived(JSON.parse(one.slice(LOGOUT.length)) as string | null));
 }

@@ -1,7 +1,7 @@
-// What the connections of a client register, subscribe to and listen to.
+// The registrations, subscriptions and config listeners of a client's connections.
 
 import { useQueries, useQuery } from '@tanstack/react-query';
-import { type ConfigName, Refusal, get } from '../api';
+import { type ConfigName, ApiError, get } from '../api';
 import { type Process, moduleOf } from './processes';
 
 export interface Registered {
@@ -16,12 +16,12 @@ async function ofClient(what: 'publish' | 'subscribe', clientId: string): Promis
   try {
     return await get<Registered[]>(`v3/admin/ns/client/${what}/list`, { clientId });
   } catch (error) {
-    if (error instanceof Refusal && error.status === 404) return [];
+    if (error instanceof ApiError && error.status === 404) return [];
     throw error;
   }
 }
 
-/** For each process, what `what` says of its first `most` connections; `undefined` while it is asked. */
+/** Queries `what` for the first `most` connections of each process; `undefined` while loading. */
 export function useRegistered(what: 'publish' | 'subscribe', all: Process[], most = 100): (Registered[] | undefined)[] {
   const ids = all.map(one =>
     one.connections

@@ -1,4 +1,4 @@
-// What the user types into the palette: a text to find, perhaps after a word that says what to do with it.
+// Parses command palette input: an optional action verb and a search text.
 
 import type { Namespace } from '../api';
 import { matches } from './rights';
@@ -11,7 +11,7 @@ const VERBS: [RegExp, Exclude<Verb, null>][] = [
   [/^(?:take ?offline|offline|take ?out|drain|摘除|下线)(?:\s+|(?<=[摘除下线]))/iu, 'out'],
 ];
 
-export function wantedOf(typed: string): { verb: Verb; text: string } {
+export function parseQuery(typed: string): { verb: Verb; text: string } {
   const text = typed.trim();
   for (const [pattern, verb] of VERBS) {
     const found = pattern.exec(typed.trimStart());
@@ -25,12 +25,12 @@ const wordsIn = (text: string): string[] => text.toLowerCase().split(/\s+/).filt
 /** Whether each word of the text is a part of one of the names. `*` represents any text. */
 export const hasWords = (text: string, names: string[]): boolean => wordsIn(text).every(word => names.some(name => matches(`*${word}*`, name.toLowerCase())));
 
-/** Whether each word of the text begins one of these. Chinese has no spaces, so there it may stand anywhere. */
+/** Whether each word is a prefix of one of these words. Chinese has no spaces, so it matches at any position. */
 export const beginsWords = (text: string, known: string): boolean =>
   wordsIn(text).every(word => wordsIn(known).some(one => (/\p{Script=Han}/u.test(word) ? one.includes(word) : one.startsWith(word))));
 
 /** A search of the server: a part of a name, in one namespace or in all. */
-export type Reading = { name: string; namespaceId?: string };
+export type Interpretation = { name: string; namespaceId?: string };
 
 /** A word may begin the names of many namespaces, such as `prod-eu` and `prod-us`. Each costs a search. */
 const PLACES_MAX = 3;
@@ -39,7 +39,7 @@ const PLACES_MAX = 3;
  * The searches that find what several words may mean, the likeliest first: a name and its namespace, parts of a name in
  * their order, or a name with anything else, such as its group.
  */
-export function readingsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Reading[] {
+export function interpretationsOf(text: string, namespaces: Pick<Namespace, 'namespace' | 'namespaceShowName'>[]): Interpretation[] {
   const words = wordsIn(text);
   if (words.length < 2) return [{ name: text }];
   const placed = namespaces.flatMap(({ namespace, namespaceShowName }) => {

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { download, get } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { bytes } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { useSession } from '../session';
@@ -16,7 +16,7 @@ interface Backups {
   last: { goodMs: number; bytes: number; failures: number; failure: string };
 }
 
-/** A backup to take away, and those that the node makes by itself. */
+/** Backup download and the status of scheduled backups. */
 export function Backups() {
   const { t } = useTranslation();
   const [users, setUsers] = useState(true);
@@ -75,7 +75,7 @@ export function Backups() {
                 </p>
                 {last.failure && (
                   <div className="note warn" role="status">
-                    <p>{t('The last backup failed: {{why}}', { why: inOwnWords(last.failure) })}</p>
+                    <p>{t('The last backup failed: {{why}}', { why: localizeMessage(last.failure) })}</p>
                   </div>
                 )}
               </section>

@@ -2,7 +2,7 @@ import { useQuery } from '@tanstack/react-query';
 import { Suspense, useMemo, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Member, get, post, remove } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { bytes, short } from '../lib/format';
 import { isFailed, toleratedFailures, votersOf } from '../lib/nodes';
 import { part } from '../lib/part';
@@ -18,12 +18,12 @@ const Chart = part(() => import('../ui/chart'), 'Chart');
 export const useMembers = (enabled = true) =>
   useQuery({ queryKey: ['members'], enabled, queryFn: () => get<Member[]>('v3/console/rnacos/members'), refetchInterval: 5_000 });
 
-/** What an operator must do by a date, in the words of the nodes. */
+/** Notices from the nodes that require operator action by a deadline. */
 export function Notices({ members }: { members: Member[] }) {
   const sentences = [...new Set(members.flatMap(one => one.notices))];
   return sentences.map(sentence => (
     <div key={sentence} className="note warn" role="status">
-      <p>{inOwnWords(sentence)}</p>
+      <p>{localizeMessage(sentence)}</p>
     </div>
   ));
 }
@@ -59,7 +59,7 @@ export function Cluster() {
         {found => (
           <div className="scroll">
             <table>
-              <Columns names={[t('Node'), t('Status'), [t('Lag (entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
+              <Columns names={[t('Node'), t('Status'), [t('Lag (log entries)'), 'n no-phone'], [t('Clients'), 'n no-phone'], [t('Memory'), 'n no-phone'], [t('Free disk'), 'n no-phone'], [t('Version'), 'no-phone wide-only'], [t('Action'), 'hidden']]} />
               <tbody>
                 {found.map(one => (
                   <tr key={one.id}>
@@ -144,16 +144,16 @@ export function Cluster() {
   );
 }
 
-/** From this part of a limit on, the nodes warn. */
+/** The fraction of a limit at which nodes warn. */
 const LOW_FROM = 0.8;
 
-/** What the server charges for an instance without metadata (docs/operations/capacity.md). */
+/** The memory accounted for an instance without metadata (docs/operations/capacity.md). */
 const INSTANCE_BYTES = 480;
 
 /** How much of each limit the nodes use. */
 function Capacity({ members }: { members: Member[] }) {
   const { t } = useTranslation();
-  // Behind a proxy, a node of an older version may answer, which has no such field.
+  // Behind a proxy, the response may come from an older node that omits this field.
   const reporting = members.filter(one => one.shares?.length > 0);
   if (reporting.length === 0) return null;
   const limits: [of: string, name: string][] = [
@@ -222,7 +222,7 @@ export interface Point {
   http: number;
   grpc: number;
   pushes: number;
-  /** Nodes of older versions do not say it. */
+  /** Not reported by older nodes. */
   errors?: number;
   changes: number;
   cpu: number;
@@ -230,7 +230,7 @@ export interface Point {
   memory: number;
 }
 
-export interface OfNode {
+export interface NodeMetrics {
   node: number;
   points: Point[] | null;
 }
@@ -245,7 +245,7 @@ export function Trends() {
   const range = filter('range') || 'hour';
   const query = useQuery({
     queryKey: ['trends', range],
-    queryFn: () => get<OfNode[]>('v3/console/rnacos/trends', { range }),
+    queryFn: () => get<NodeMetrics[]>('v3/console/rnacos/trends', { range }),
     refetchInterval: 10_000,
   });
   const charts = useMemo(() => chart(query.data ?? [], range, id => t('Node {{id}}', { id })), [query.data, range, t]);
@@ -291,7 +291,7 @@ export function Trends() {
 }
 
 /** Points of all nodes on one axis; their clocks and moments differ by some seconds. */
-function chart(nodes: OfNode[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
+function chart(nodes: NodeMetrics[], range: string, nameOf: (node: number) => string): { times: number[]; series: Record<Measure, { name: string; values: (number | null)[] }[]> } {
   const step = range === 'day' ? 300 : 10;
   const place = (point: Point): number => Math.round(point.atMs / 1000 / step) * step;
   const times = [...new Set(nodes.flatMap(one => (one.points ?? []).map(place)))].sort((one, other) => one - other);

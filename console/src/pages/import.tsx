@@ -1,18 +1,18 @@
-// Takes over what another registry holds. The server reads it; docs/guides/import.md has the same as a command.
+// Server-side import from another registry. See docs/guides/import.md for the equivalent command.
 
 import { type FormEvent, useEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { Refusal, post, upload } from '../api';
+import { ApiError, post, upload } from '../api';
 import { failureOf } from '../lib/imports';
-import { type About, idsOf } from '../lib/registry';
+import { type ErrorField, idsOf } from '../lib/registry';
 import { useRefresh } from '../session';
 import { Loaded } from '../ui/loaded';
 import { Field } from '../ui/parts';
 import { JOB, useJob } from './import/job';
 import { Login } from './import/login';
 import { Progress, Report } from './import/report';
-import { understood } from './import/said';
+import { toFieldError } from './import/said';
 
 type From = 'nacos' | 'r-nacos' | 'file';
 
@@ -47,9 +47,9 @@ export function Import() {
   const query = useJob();
   const [choices, setChoices] = useState(NOTHING);
   const [busy, setBusy] = useState(false);
-  /** What the server has refused at once. */
+  /** The error from starting the job. */
   const [refused, setRefused] = useState('');
-  /** The job that was begun with the present choices, by its start. */
+  /** The start time of the job that used the current options. */
   const [mine, setMine] = useState(0);
   const form = useRef<HTMLFormElement>(null);
 
@@ -57,7 +57,7 @@ export function Import() {
   const isRunning = job?.state === 'running';
   const isMine = job !== null && mine !== 0 && job.startedMs >= mine;
   const said = refused || (isMine && failureOf(job)) || '';
-  const { about: field, words } = understood(said);
+  const { about: field, words } = toFieldError(said);
   const about = field && choices.from === 'file' ? 'address' : field;
   const isPreviewed = isMine && !isRunning && job.report.dryRun && job.state === 'done' && !said;
   useEffect(() => {
@@ -79,7 +79,7 @@ export function Import() {
         setMine(before + 1);
         await refresh();
       })
-      .catch((error: unknown) => setRefused(error instanceof Refusal ? error.said : String(error)))
+      .catch((error: unknown) => setRefused(error instanceof ApiError ? error.said : String(error)))
       .finally(() => setBusy(false));
   };
   const submit = (event: FormEvent): void => {
@@ -160,7 +160,7 @@ function Sources({ from, onChoose }: { from: From; onChoose: (from: From) => voi
 interface Fields {
   choices: Choices;
   choose: (change: Partial<Choices>) => void;
-  about: About | '';
+  about: ErrorField | '';
   said: string;
 }
 
@@ -169,7 +169,7 @@ function Registry({ choices, choose, about, said }: Fields) {
   const { t } = useTranslation();
   if (choices.from === 'file') {
     return (
-      <Field name={t('Transfer file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
+      <Field name={t('r-nacos export file')} help={t('Export it from the r-nacos console. For a SQLite file or data directory, run rnacos import r-nacos FILE.')} error={said}>
         {/* With a key: a file field keeps no value from another field. */}
         <input key="file" type="file" required aria-invalid={about === 'address'} onChange={event => choose({ file: event.target.files?.[0] ?? null })} />
       </Field>

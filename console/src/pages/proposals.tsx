@@ -2,7 +2,7 @@
 
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { ahead } from '../lib/format';
+import { formatSchedule } from '../lib/format';
 import { type Proposal, namesOf, namespacesOf } from '../lib/proposals';
 import { inList, punct } from '../lib/punctuation';
 import { useProposals, useWaiting } from '../lib/waiting';
@@ -44,7 +44,11 @@ export function Proposals() {
           !found.some(isShown) && (
             <Empty
               title={shown === '' ? t('Nothing needs your attention') : shown === 'open' ? t('No open proposals') : t('No proposals yet')}
-              about={t('To request a review, edit a config and select “Propose or schedule…”.')}
+              about={
+                found.some(one => one.phase === 'open')
+                  ? t('Open proposals, including your own, are listed under “Open”.')
+                  : t('To request a review, edit a config and select “Propose or schedule…”.')
+              }
             >
               {found.length > 0 && (
                 <button type="button" className="button" onClick={() => setFilters({ show: 'all' })}>
@@ -105,7 +109,7 @@ function Row({ one }: { one: Proposal }) {
       <td className="no-phone second">{places}</td>
       <td>
         <ProposalState proposal={one} />
-        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{ahead(one.schedule.atMs, i18n.language)}</span>}
+        {one.phase === 'open' && one.schedule && !one.isOutdated && <span className="under">{formatSchedule(one.schedule.atMs, i18n.language)}</span>}
       </td>
       <td className="no-phone second">
         {one.author || '–'}

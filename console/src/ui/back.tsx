@@ -1,9 +1,9 @@
-// Takes a change of a config back, from wherever it is named: shows first what that does.
+// The dialog that previews and rolls back a config change.
 
 import { useQuery } from '@tanstack/react-query';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName } from '../api';
-import { isBack, wayBack } from '../lib/back';
+import { matchesRollback, planRollback } from '../lib/back';
 import { exact } from '../lib/format';
 import { punct } from '../lib/punctuation';
 import { reasonInWords } from '../lib/reasons';
@@ -12,15 +12,15 @@ import { useNamespaceName } from './namespace';
 import { Dialog } from './parts';
 import { Release } from './release';
 
-/** `atMs`: the change at this moment, as the audit names it; else the last one. */
+/** `atMs`: the audit timestamp of the change; defaults to the latest change. */
 export function RollBackDialog({ name, atMs, onClose }: { name: ConfigName; atMs?: number; onClose: () => void }) {
   const { t, i18n } = useTranslation();
   const place = useNamespaceName()(name.namespaceId);
-  // What was read stays as it is until the server refuses it.
-  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => wayBack(name, atMs), staleTime: 'static', gcTime: 0 });
+  // Refetch only after the server rejects the rollback.
+  const query = useQuery({ queryKey: ['way back', name, atMs], queryFn: () => planRollback(name, atMs), staleTime: 'static', gcTime: 0 });
   const way = query.data;
   const facts = { name: name.dataId, place };
-  const isSame = way && isBack(way);
+  const isSame = way && matchesRollback(way);
   if (!way || isSame) {
     return (
       <Dialog title={t('Roll back {{name}} in {{place}}', facts)} open onClose={onClose} wide>

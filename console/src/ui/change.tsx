@@ -5,7 +5,7 @@ import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, type HistoryRow, type Page, get } from '../api';
-import { actOf, targetOf } from '../lib/acts';
+import { actionLabelOf, targetOf } from '../lib/acts';
 import { punct } from '../lib/punctuation';
 import { PAGE_SIZE, version } from '../lib/versions';
 import { part } from '../lib/part';
@@ -37,7 +37,7 @@ function searchFor(rows: HistoryRow[], at: number): string {
   return new URLSearchParams({ ...(at >= PAGE_SIZE && { page: String(Math.floor(at / PAGE_SIZE) + 1) }), ...(before ? { one: before.id, other: id } : { one: id }) }).toString();
 }
 
-/** The row of the history with the same moment has the content from before; the version has the one from after. */
+/** The history row with this timestamp has the old content; the version has the new content. */
 async function changeAt(name: ConfigName, atMs: number): Promise<Change | null> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX });
   const at = pageItems.findIndex(one => one.modifyTime === atMs && one.publishType !== 'gray');
@@ -70,7 +70,7 @@ export function ChangeDialog({ row, onClose }: { row: AuditRow; onClose: () => v
   return (
     <Dialog title={target.name} open onClose={onClose} wide>
       <p className="second">
-        {t(actOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
+        {t(actionLabelOf(row))}{punct(': ')}<Time ms={row.atMs} />{punct(', ')}{row.user || row.address}{punct(', ')}<NamespaceName id={name.namespaceId} />{punct(', ')}{name.groupName}
       </p>
       <Loaded query={query} empty={found => !found && <Empty title={t('This change is no longer in the history')} />}>
         {found =>

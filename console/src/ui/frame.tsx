@@ -1,14 +1,14 @@
-// What is around every page: the menu, the palette, and messages that concern the whole page.
+// The page layout: menu, command palette and page-level notices.
 
 import { type ReactNode, Suspense, useEffect, useId, useLayoutEffect, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link, NavigationType, useLocation, useNavigationType } from 'react-router';
-import { speak } from '../i18n';
+import { loadRemainingTranslations, setLanguage } from '../i18n';
 import { part } from '../lib/part';
 import { noteOpened } from '../lib/recent';
 import { choose, useTheme } from '../lib/theme';
 import { useWaiting } from '../lib/waiting';
-import { Outsider } from '../pages/outsider';
+import { NoPermissions } from '../pages/outsider';
 import { clusterOf, useSession, useSessionQuery } from '../session';
 import { AttemptContext, Failure, useAttempts } from './attempt';
 import { Icon } from './icons';
@@ -21,17 +21,17 @@ import { Warning } from './warnings';
 
 const loadPalette = () => import('./palette');
 const Palette = part(loadPalette, 'Palette');
-/** When the first page is there, the palette is loaded, so that it opens at once, ms. */
+/** Delay before the command palette and its translations are prefetched, ms. */
 const PALETTE_AFTER_MS = 2_000;
 
 /** Menu entries in the bottom bar of a phone. */
 const THUMB = 3;
 
-/** A key goes into the text of these. Boxes to tick and buttons take none. */
+/** Elements that accept text input, unlike checkboxes and buttons. */
 const isWrittenIn = (at: HTMLElement): boolean =>
   at.isContentEditable || at.matches('textarea, select, input:not([type=checkbox], [type=radio], [type=button], [type=submit], [type=file])');
 
-/** The page in the address. The router still has the previous one while the next one loads. */
+/** The path in the URL. The router still has the previous one while the next page loads. */
 const pathNow = (): string => location.hash.split('?')[0]!;
 
 export function Frame({ children }: { children: ReactNode }) {
@@ -58,7 +58,7 @@ export function Frame({ children }: { children: ReactNode }) {
     return () => removeEventListener('keydown', onKey);
   });
   useEffect(() => {
-    const later = setTimeout(() => void loadPalette().catch(() => {}), PALETTE_AFTER_MS);
+    const later = setTimeout(() => void Promise.all([loadPalette(), loadRemainingTranslations()]).catch(() => {}), PALETTE_AFTER_MS);
     return () => clearTimeout(later);
   }, []);
   useEffect(() => noteOpened(session.user, pathname), [session.user, pathname]);
@@ -93,7 +93,7 @@ export function Frame({ children }: { children: ReactNode }) {
           className="skip"
           href="#main"
           onClick={event => {
-            // The address belongs to the pages.
+            // The URL hash is reserved for routing.
             event.preventDefault();
             main.current?.focus();
           }}
@@ -106,7 +106,7 @@ export function Frame({ children }: { children: ReactNode }) {
           <nav className="side" aria-label={t('Main')}>
             <p className="brand">
               <Link to="/">rnacos</Link>
-              <span title={session.cluster}>{clusterOf(session)}</span>
+              <span title={t('Cluster {{name}}', { name: session.cluster })}>{session.clusterName || t('Cluster {{name}}', { name: session.cluster })}</span>
             </p>
             <button type="button" className="find" onClick={() => setOpen('search')}>
               <Icon name="search" />
@@ -149,7 +149,7 @@ export function Frame({ children }: { children: ReactNode }) {
                 <Tabs label={entry.name} tabs={entry.tabs} current={tab.to} />
               </div>
             )}
-            {session.outsider && pathname !== '/settings' ? <Outsider user={session.user ?? ''} outsider={session.outsider} /> : children}
+            {session.outsider && pathname !== '/settings' ? <NoPermissions user={session.user ?? ''} outsider={session.outsider} /> : children}
           </main>
         </div>
         {/* Mounted only while it is open: each search begins with an empty field. */}
@@ -188,7 +188,7 @@ function Search({ onClose }: { onClose: () => void }) {
   );
 }
 
-/** Shown while the node that has sent the page does not answer. */
+/** Shown while the serving node is unreachable. */
 function Silence() {
   const { t } = useTranslation();
   const session = useSession();
@@ -203,7 +203,7 @@ function Silence() {
   );
 }
 
-/** Who is logged in, and how the console looks: below the navigation, and on a phone under "More". */
+/** Account and appearance controls: below the navigation, or under "More" on a phone. */
 function Own() {
   const { t, i18n } = useTranslation();
   const session = useSession();
@@ -230,7 +230,7 @@ function Own() {
       </div>
       <div>
         <span>{session.version}</span>
-        <button type="button" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => speak(isChinese ? 'en' : 'zh-CN')}>
+        <button type="button" lang={isChinese ? 'en' : 'zh-CN'} onClick={() => setLanguage(isChinese ? 'en' : 'zh-CN')}>
           {isChinese ? 'English' : '中文'}
         </button>
       </div>

@@ -1,11 +1,11 @@
 import type { UseQueryResult } from '@tanstack/react-query';
 import type { ReactNode } from 'react';
 import { useTranslation } from 'react-i18next';
-import { Refusal } from '../api';
+import { ApiError } from '../api';
 import { clock } from '../lib/format';
 import { punct } from '../lib/punctuation';
 
-/** What a page shows while its data come, when they do not come, and when there are none. */
+/** Loading, error and empty states. */
 export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>; empty?: (data: T) => ReactNode; children: (data: T) => ReactNode }) {
   const { t } = useTranslation();
   const { data, error } = query;
@@ -31,7 +31,7 @@ export function Loaded<T>({ query, empty, children }: { query: UseQueryResult<T>
   );
 }
 
-/** Shown after a moment only: most answers are there before. */
+/** Shown after a delay, to avoid flicker on fast responses. */
 function Bones({ label }: { label: string }) {
   return (
     <div className="wait pad stack" role="status" aria-label={label}>
@@ -42,7 +42,7 @@ function Bones({ label }: { label: string }) {
   );
 }
 
-/** For a part of a page that is not there, or is old: one line that says so. */
+/** A one-line notice for a section with missing or stale data. */
 export function Missing({ query, children }: { query: UseQueryResult<unknown>; children: ReactNode }) {
   const { t } = useTranslation();
   if (!query.error) return null;
@@ -60,7 +60,7 @@ export function Missing({ query, children }: { query: UseQueryResult<unknown>; c
 
 export function Failed({ error, again }: { error: Error; again?: () => void }) {
   const { t } = useTranslation();
-  const refusal = error instanceof Refusal ? error : null;
+  const refusal = error instanceof ApiError ? error : null;
   const title = refusal?.isForbidden ? t('Access denied') : t('Failed to load');
   const help = refusal?.isForbidden ? t('An administrator can grant you permission under Access.') : error.message;
   return (

@@ -2,10 +2,10 @@
 
 import { type ReactNode, Suspense, createContext, useContext, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { messageOf, sentence } from '../lib/format';
 import { part } from '../lib/part';
-import type { Made } from '../lib/release';
+import type { CompletedRelease } from '../lib/release';
 import { useRefresh } from '../session';
 
 const Arrival = part(() => import('./release/after'), 'Arrival');
@@ -16,10 +16,10 @@ export interface Done {
   /** Reverts an action that is not a release. */
   undo?: () => Promise<unknown>;
   /** The release, for its arrival and its undo. */
-  made?: Made;
-  /** What Undo opens, if not the undo of that release; `false`: there is no Undo. */
+  made?: CompletedRelease;
+  /** A custom Undo dialog; `false` disables Undo. */
   back?: false | ((onClose: () => void) => ReactNode);
-  /** Of the server, about the release. */
+  /** Server warnings about the release. */
   warnings?: string[];
 }
 
@@ -33,7 +33,7 @@ const here = (): string => location.hash.split('?')[0]!;
 
 export function useNotice(): { notify: (done: Done) => void; told: Done | null; forget: () => void } {
   const [last, setLast] = useState<{ done: Done; at: string } | null>(null);
-  // On the next page it is over, also when the user comes back.
+  // Navigation dismisses the notice permanently.
   if (last && last.at !== here()) setLast(null);
   return { notify: done => setLast({ done, at: here() }), told: last && last.at === here() ? last.done : null, forget: () => setLast(null) };
 }
@@ -60,7 +60,7 @@ export function Notice({ told, notify, forget }: { told: Done; notify: (done: Do
     <div className={`note above ${warnings.length > 0 ? 'warn' : 'good'}`} role="status">
       <p>
         <strong>{told.text}</strong> <Suspense>{targets.length > 0 && <Arrival targets={targets} />}</Suspense>{' '}
-        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(inOwnWords(one))).join(' ')}</span>}
+        {warnings.length > 0 && <span className="warn">{warnings.slice(0, 3).map(one => sentence(localizeMessage(one))).join(' ')}</span>}
         {state.error && <span className="bad">{state.error}</span>}
       </p>
       {(told.undo || back) && (

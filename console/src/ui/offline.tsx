@@ -2,14 +2,14 @@
 
 import { useTranslation } from 'react-i18next';
 import type { MachineInstance } from '../api';
-import { named } from '../lib/instances';
+import { summarizeAddresses } from '../lib/instances';
 import { FormDialog } from './parts';
 import { TimeOut, secondsOf } from './timeout';
 
 interface Props {
   /** Instances in service, of one machine or of several. */
   working: MachineInstance[];
-  /** How long is proposed. */
+  /** The default duration. */
   seconds?: number;
   onClose: () => void;
   onDo: (some: MachineInstance[], seconds: number) => Promise<unknown>;
@@ -31,7 +31,7 @@ export function TakeOffline({ working, seconds, onClose, onDo }: Props) {
       }}
     >
       <p>
-        {t('Machines:')} <code>{named(working.map(one => one.ip))}</code>
+        {t('Machines:')} <code>{summarizeAddresses(working.map(one => one.ip))}</code>
       </p>
       <TimeOut seconds={seconds} />
       {last.length > 0 ? (

@@ -1,9 +1,9 @@
 import { useTranslation } from 'react-i18next';
 import type { Instance } from '../api';
-import { inOwnWords } from '../i18n/server';
+import { localizeMessage } from '../i18n/server';
 import { Time } from './parts';
 
-/** Whether an instance gets traffic, and if it is failing, why and since when, as far as the server says. */
+/** The status of an instance, with the reason and start time if it is unhealthy. */
 export function State({ one }: { one: Instance }) {
   const { t } = useTranslation();
   const isFailing = one.enabled && !one.healthy;
@@ -11,10 +11,10 @@ export function State({ one }: { one: Instance }) {
   const isChecked = one.ephemeral || !!one.check;
   return (
     <span className={isFailing ? 'bad' : 'second'}>
-      {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('Not checked')}
+      {!one.enabled ? t('Offline') : !one.healthy ? t('Unhealthy') : isChecked ? t('Healthy') : t('No health check')}
       {!one.ephemeral && <span className="tag">{t('persistent')}</span>}
       {one.isKept && <span className="under warn">{t('retained after its proxy connection closed')}</span>}
-      {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: inOwnWords(one.check.error), count: one.check.failures })}</span>}
+      {isFailing && one.check?.error && <span className="under">{t('{{error}}, {{count}} times', { error: localizeMessage(one.check.error), count: one.check.failures })}</span>}
       {isFailing && !one.check && !!one.lastBeatMs && (
         <span className="under">
           {t('last heartbeat')} <Time ms={one.lastBeatMs} />

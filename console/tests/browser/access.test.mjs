@@ -29,12 +29,14 @@ test('rights are given, looked at, and obeyed', async () => {
   await dialog.getByLabel(/^Role/).fill('readers');
   await dialog.getByLabel(/^User/).fill('ann');
   await confirm(page, 'Assign');
-  await page.getByText('readers').waitFor();
+  await page.getByText('Assigned role readers to ann.').waitFor();
+  await page.getByRole('rowheader', { name: 'readers' }).waitFor();
   await page.getByRole('row', { name: /^readers/ }).getByRole('button', { name: 'Add a permission…' }).click();
   assert.equal(await dialog.getByLabel('Namespace').inputValue(), '', 'no namespace is preselected');
   await dialog.getByLabel('Namespace').selectOption('*');
   await dialog.getByLabel('Group').fill('g');
   await confirm(page, 'Add permission');
+  await page.getByText('Added the permission to role readers.').waitFor();
   await page.getByText('*:g:*').waitFor();
   assert.deepEqual(await listed('permission', 'role', 'resource', 'action'), ['readers *:g:* r']);
   await go(page, 'access/effective?user=ann&kind=config&namespaceId=public&group=g&name=both.yaml');
@@ -228,9 +230,11 @@ test('a colleague gets read access to one namespace in one dialog', async () => 
   await isAccessible(page);
   await shoot(page, 'new-user');
   await confirm(page, 'Create');
+  await page.getByText('Granted fay read access to Production.').waitFor();
   await page.getByRole('row', { name: /^gus/ }).getByRole('button', { name: 'Grant access…' }).click();
   await dialog.getByLabel(/^Namespace/).selectOption({ label: 'Production' });
   await confirm(page, 'Grant access');
+  await page.getByText('Granted gus read access to Production.').waitFor();
   assert.deepEqual((await listed('role', 'username', 'role')).filter(one => /^(fay|gus) /.test(one)).sort(), ['fay prod-read-2', 'gus prod-read-2']);
   assert.deepEqual((await listed('permission', 'role', 'resource', 'action')).filter(one => one.startsWith('prod-read-2')), ['prod-read-2 prod:*:* r']);
   assert.deepEqual(wrong, []);

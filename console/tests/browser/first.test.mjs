@@ -34,10 +34,10 @@ test('a service with failing instances is no good news, and what was taken out i
 test('an instance that nobody checks is not called healthy', async () => {
   await at.server.register('unchecked', '10.3.1.1');
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/unchecked');
-  await page.getByText('Not checked').waitFor();
+  await page.getByText('No health check').waitFor();
   assert.equal(await page.getByText('Healthy').count(), 0);
   await page.getByRole('link', { name: 'Settings' }).last().click();
-  await page.getByText('Not checked: TCP checks are off on this server').waitFor();
+  await page.getByText('No health check: TCP checks are off on this server').waitFor();
   await shoot(page, 'first-unchecked');
   assert.deepEqual(wrong, []);
 });
@@ -105,11 +105,11 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New gray release' }).click();
-  await dialog.getByLabel('Match').fill('10.0.0.1, 10.0.0.256');
-  await dialog.getByLabel('Match').press('Enter');
+  await dialog.getByLabel('Gray rule').fill('10.0.0.1, 10.0.0.256');
+  await dialog.getByLabel('Gray rule').press('Enter');
   await dialog.getByText('“10.0.0.256” is not an IP address.').waitFor();
   await shoot(page, 'first-address');
-  await dialog.getByLabel('Match').fill('10.0.0.1');
+  await dialog.getByLabel('Gray rule').fill('10.0.0.1');
   await release(page, 'Start gray release', { isOwn: true });
   await page.getByLabel('Content of wide.txt').click();
   await page.keyboard.press('Control+End');

@@ -1,4 +1,4 @@
-/** Checks of changes. */
+/** Proposals, releases, syntax checks and webhooks. */
 export const changes: Record<string, string> = {
   '{{given}} of {{needed}} approvals': '待审批 {{given}}/{{needed}}',
   'Approval rules for {{name}}': '{{name}} 的审批规则',
@@ -29,7 +29,7 @@ export const changes: Record<string, string> = {
   '{{host}} will no longer be notified.': '{{host}} 不再收到变更通知。',
   'Configs with syntax errors': '配置有语法错误时',
   All: '全部',
-  'Skip backlog': '跳过积压消息',
+  'Skip pending events': '跳过积压消息',
   'Copy the secret now': '请立即复制密钥',
   Exceptions: '例外',
   'Applies to JSON, YAML, TOML, XML and properties.': '按应用的读取方式检查 JSON、YAML、TOML、XML 和 properties。',
@@ -140,7 +140,7 @@ export const changes: Record<string, string> = {
   'Scheduled for {{time}}.': '将于 {{time}}发布。',
   '{{done}} of {{all}} configs reached all their clients.': '{{all}} 个配置中有 {{done}} 个已送达全部客户端。',
   'Some clients stay on their gray version.': '部分客户端仍使用灰度内容。',
-  'Only the first {{most}} were checked.': '只统计了前 {{most}} 个。',
+  'Only the first {{most}} configs were checked.': '只统计了前 {{most}} 个。',
   'These clients stay on their gray version: {{who}}.': '以下客户端仍使用灰度内容：{{who}}。',
   'Outdated: {{addresses}}.': '仍是旧内容：{{addresses}}。',
   'Revert this release?': '撤销这次发布？',
@@ -161,6 +161,7 @@ export const changes: Record<string, string> = {
   'This release is no longer in the history.': '历史中已没有这次发布。',
   'Show AI registry configs': '显示 AI 注册中心的配置',
   'Deleted {{name}} in {{place}}.': '已删除 {{place}} 中的 {{name}}。',
+  'Open proposals, including your own, are listed under “Open”.': '未结束的变更申请（包括你提交的）列在“进行中”中。',
   'No open proposals': '没有进行中的变更申请',
   'Show all proposals': '查看全部变更申请',
   '{{user}} published a new stable version after this gray release started.': '灰度开始后，{{user}} 发布了新的正式版本。',
@@ -238,4 +239,8 @@ export const changes: Record<string, string> = {
   Author: '申请人',
   Event: '事件',
   'Published without approval': '已紧急发布',
+  'Approvers must be administrators.': '审批人必须是管理员。',
+  'Approvers need write access to everything that this proposal changes in {{place}}.': '审批人需要对此申请在 {{place}} 中变更的所有内容有写权限。',
+  'An administrator can tell you who has it.': '可向管理员询问谁有此权限。',
+  'Can approve: {{names}}': '可审批的用户：{{names}}',
 };

@@ -1,4 +1,4 @@
-/** The palette, and pages that join what several others show. */
+/** The command palette and summary pages. */
 export const pages: Record<string, string> = {
   'Visible to you: {{counts}}': '仅限你有权读取的内容：{{counts}}',
   'Gray release running on {{who}}': '正在 {{who}} 上灰度',
@@ -11,8 +11,8 @@ export const pages: Record<string, string> = {
   'Select at least two namespaces': '请至少选择两个命名空间',
   'Up-to-date listeners': '已生效的监听者',
   'Outdated listeners': '未更新的监听者',
-  'Without this one': '下线后',
-  'Without these': '全部下线后',
+  'Remaining without this machine': '下线后',
+  'Remaining without these machines': '全部下线后',
   'compared as plain text': '按全文比较',
   'Configs by namespace': '各命名空间的配置',
   'Clone configs from': '克隆配置的来源',
@@ -23,7 +23,7 @@ export const pages: Record<string, string> = {
   'Gray release': '灰度发布',
   'Instances recovered': '实例已恢复',
   'Config content': '配置内容',
-  'Polls every 30 seconds.': '该客户端每 30 秒查询一次。',
+  'The client polls every 30 seconds.': '该客户端每 30 秒查询一次。',
   'The config already has the content from before that change': '内容已经与该次变更之前相同',
   'No subscriptions found. Instances without their own gRPC connection cannot be traced.': '没有订阅其他服务，或其实例没有自己的连接。',
   'The {{count}} later changes are also reverted.': '此后又变更了 {{count}} 次，这些变更也会一并撤销。',

@@ -1,4 +1,4 @@
-/** What the server says about another registry: why it cannot be reached, and what an import has done. */
+/** Server messages about a remote registry: connection errors and import results. */
 export const registry: Record<string, string> = {
   '{} is not a URL such as http://10.0.0.1:8848': '{1} 不是有效的地址，例如 http://10.0.0.1:8848',
   '{} resolves to {}, which is a blocked address': '{1} 的地址是 {2}，不允许访问',
@@ -35,8 +35,8 @@ export const registry: Record<string, string> = {
   'failed to store the backup downloaded from the source registry: {}': '无法保存其备份：{1}',
   'failed to save the r-nacos backup: {}': '无法保存其备份：{1}',
   'the disk is almost full': '磁盘空间不足',
-  'not an r-nacos export file': '这不是 r-nacos 的数据文件',
-  'the r-nacos export file is corrupted: {}': '数据文件已损坏：{1}',
+  'not an r-nacos export file': '这不是 r-nacos 的导出文件',
+  'the r-nacos export file is corrupted: {}': '导出文件已损坏：{1}',
   'corrupted record in table {}: {}': '表 {1} 的一条记录已损坏：{2}',
   'namespace {}': '命名空间 {1}',
   'config {}': '配置 {1}',
@@ -58,8 +58,8 @@ export const registry: Record<string, string> = {
   'config history': '配置的历史版本',
   'the history cannot be imported through the API': '没有接口可以导入',
   'this data is not listed by the Nacos API; use `rnacos import mysql`, unless you have already run it': 'Nacos 接口无法列出这些内容；如果尚未导入，请运行 `rnacos import mysql`',
-  'the r-nacos API does not provide this data; import a file exported from the r-nacos console': '其接口不提供：请使用数据文件',
-  'the r-nacos API does not list these instances; import a file exported from the r-nacos console': '其接口不提供列表：请使用数据文件',
+  'the r-nacos API does not provide this data; import a file exported from the r-nacos console': '其接口不提供：请使用 r-nacos 导出文件',
+  'the r-nacos API does not list these instances; import a file exported from the r-nacos console': '其接口不提供列表：请使用 r-nacos 导出文件',
   'the source does not provide the password hash': '来源不提供密码的哈希',
   'the namespace has no data in the source': '来源中没有任何内容',
   "the config's history is too large": '其历史过大',

@@ -5,13 +5,14 @@ import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { type Page, get, post } from '../../api';
 import { text } from '../../lib/form';
-import { punct } from '../../lib/punctuation';
+import { inList, punct } from '../../lib/punctuation';
 import { useNamespaces, useRefresh } from '../../session';
 import { NamespaceOptions } from '../../ui/namespace';
+import { useNotify } from '../../ui/notice';
 import { Field, FormDialog, STAY } from '../../ui/parts';
-import { Offered, RoleField } from './names';
+import { NameSuggestions, RoleField } from './names';
 
-/** What a permission allows, by the server's letters. */
+/** Labels for the permission actions `r`, `w` and `rw`. */
 export function useAllowed(): Record<string, string> {
   const { t } = useTranslation();
   return { r: t('read'), w: t('write'), rw: t('read and write') };
@@ -27,6 +28,7 @@ export const assignRole = (role: string, username: string): Promise<unknown> =>
 export function AssignRole({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
   const [results, setResults] = useState<{ user: string; error: string }[]>([]);
   const [typed, setTyped] = useState(role);
   const assign = async (form: FormData): Promise<unknown> => {
@@ -41,7 +43,9 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
     }
     setResults(done);
     await refresh();
-    return done.every(one => one.error === '') ? undefined : STAY;
+    if (done.length === 0 || done.some(one => one.error !== '')) return STAY;
+    notify({ text: t('Assigned role {{role}} to {{user}}.', { role: text(form, 'role'), user: inList(users) }) });
+    return undefined;
   };
   return (
     <FormDialog title={t('Assign a role')} action={t('Assign')} onClose={onClose} onDo={assign}>
@@ -49,7 +53,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
       {typed === ADMINISTRATORS && <p className="warn">{t('Administrators have all permissions. While an approval rule exists, this is audited and reported as an emergency.')}</p>}
       <Field name={t('User')} help={t('Separate multiple users with commas.')}>
         <input name="user" required autoFocus={!!role} list="known-users" autoComplete="off" />
-        <Offered id="known-users" path="v3/auth/user/list" field="username" />
+        <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
       </Field>
       {results.length > 0 && (
         <ul role="alert">
@@ -67,6 +71,7 @@ export function AssignRole({ role, onClose }: { role?: string; onClose: () => vo
 export function AddPermission({ role, onClose }: { role?: string; onClose: () => void }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
+  const notify = useNotify();
   const namespaces = useNamespaces();
   const allowed = useAllowed();
   const [kind, setKind] = useState('*');
@@ -76,6 +81,7 @@ export function AddPermission({ role, onClose }: { role?: string; onClose: () =>
     const resource = `${text(form, 'namespaceId')}:${text(form, 'group') || '*'}:${kind === '*' && name === '*' ? '*' : `${kind}/${name}`}`;
     await post('v3/auth/permission', { role, resource, action: text(form, 'action') });
     await refresh();
+    notify({ text: t('Added the permission to role {{role}}.', { role }) });
   };
   return (
     <FormDialog title={t('Add a permission')} action={t('Add permission')} onClose={onClose} onDo={add}>
@@ -126,7 +132,7 @@ function RoleWithUser({ known = '' }: { known?: string }) {
       {role !== '' && query.data?.totalCount === 0 && (
         <Field name={t('First member of this role')} help={t('This role does not exist yet. It is created when you assign it to a user.')}>
           <input name="user" required list="known-users" autoComplete="off" />
-          <Offered id="known-users" path="v3/auth/user/list" field="username" />
+          <NameSuggestions id="known-users" path="v3/auth/user/list" field="username" />
         </Field>
       )}
     </>

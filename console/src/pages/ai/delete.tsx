@@ -1,5 +1,5 @@
-// Deletes a version or a whole entry. The history brings back an MCP server or agent. Prompts and skills have none, so
-// the page keeps the content of one version, which Undo publishes again.
+// Deletes a version or an entry. MCP servers and agents can be restored from the history. Prompts and skills have no history,
+// so the page keeps one version for Undo.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
@@ -13,12 +13,12 @@ import { Diffs } from './diffs';
 import { type Content, type Entry, isResource, newestOf, routeOf, useContent } from './kinds';
 import { Labels } from './labels';
 import { labelsOf } from './parts';
-import { Afterwards, latestWithout } from './states';
+import { DefaultVersionPreview, latestWithout } from './states';
 import { changesBetween, textsOfContent } from './texts';
 
 interface Props {
   name: AiName;
-  /** Without one, all are deleted. */
+  /** If omitted, all versions are deleted. */
   version?: string;
   onClose: () => void;
 }
@@ -31,7 +31,7 @@ export const Delete = (props: Props) => (
 
 function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
   const { t } = useTranslation();
-  // The entry goes with its last version.
+  // Deleting the last version deletes the entry.
   const [one] = useState(entry.versions.every(other => other.version === version) ? undefined : version);
   const [labels] = useState(one === undefined ? '' : inList(labelsOf(entry, one)));
   const [setsLabels, setSetsLabels] = useState(false);
@@ -42,7 +42,7 @@ function Chosen({ entry, version, onClose }: Props & { entry: Entry }) {
     return Promise.resolve(STAY);
   };
   return (
-    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit labels…')} onClose={onClose} onDo={goOn}>
+    <FormDialog title={t('Version {{version}} has a label', { version })} action={t('Edit version labels…')} onClose={onClose} onDo={goOn}>
       <p>{t('These labels point to it: {{labels}}', { labels })}</p>
       <p className="second">{t('Move or remove them before you delete the version.')}</p>
     </FormDialog>
@@ -85,7 +85,7 @@ function Asking({ entry, version, onClose }: { entry: Entry; version?: string; o
       {isResource(entry) && !isPending && (
         <p className="warn">{content ? t('The server keeps no copy. Until you leave this page, Undo can republish version {{version}}.', { version: kept }) : t('The server keeps no copy. This cannot be undone.')}</p>
       )}
-      {!isWhole && <Afterwards entry={entry} latest={latestWithout(entry, version)} />}
+      {!isWhole && <DefaultVersionPreview entry={entry} latest={latestWithout(entry, version)} />}
     </Change>
   );
 }

@@ -5,15 +5,15 @@ import { Suspense, useEffect, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useLocation } from 'react-router';
 import type { AiName } from '../../lib/ai';
-import { kept } from '../../lib/drafts';
-import { plain } from '../../lib/ends';
-import { choose, merge } from '../../lib/merge';
+import { loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings } from '../../lib/ends';
+import { resolveConflicts, merge } from '../../lib/merge';
 import { useNamespaceSettings } from '../../lib/namespaces';
 import { part } from '../../lib/part';
 import { FOUND } from '../../lib/paths';
 import { matches } from '../../lib/rights';
 import { isSecretKey } from '../../lib/secrets';
-import { intoSight } from '../../lib/sight';
+import { scrollIntoViewRef } from '../../lib/sight';
 import { useRefresh, useRights } from '../../session';
 import { useAttempt } from '../../ui/attempt';
 import { Empty, Loaded } from '../../ui/loaded';
@@ -32,7 +32,7 @@ export function PromptPage({ name, entry }: { name: AiName; entry: Entry | null 
   const [filter, setFilters] = useFilters();
   const canWrite = useRights().ai('w', name.namespaceId, name.name);
   const draftName = useDraftName(name);
-  const [wants, setWants] = useState(() => (canWrite && filter('new') !== '') || kept(draftName) !== null);
+  const [wants, setWants] = useState(() => (canWrite && filter('new') !== '') || loadDraft(draftName) !== null);
   const write = (): void => {
     setWants(true);
     setFilters({ version: '' });
@@ -75,22 +75,22 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   const { state: opened } = useLocation() as { state: unknown };
   const draft = useDraft(name, published);
   const { writing } = draft;
-  /** What the release dialog shows and sends. */
+  /** The payload of the release dialog. */
   const [review, setReview] = useState<{ before: Published; after: Prompt; about: About } | null>(null);
-  /** What was typed in a dialog that a conflict has closed. */
+  /** Input saved from a dialog that was closed by a conflict. */
   const [why, setWhy] = useState('');
   /** Another user's version that was merged into the draft. */
   const [theirs, setTheirs] = useState<{ user: string; version: string } | null>(null);
   // A line of equals signs alone is a heading in Markdown, and no mark of a merge.
   const isMarked = /^<{7} .*\n[^]*^={7}$[^]*^>{7} /m.test(writing.text) && !writing.original.includes('<<<<<<< ');
 
-  /** What is published now, unless the draft began from something else. Then both are put together. */
+  /** Returns the current version if the draft is based on it. Otherwise merges the two. */
   const current = async (): Promise<Published | null> => {
     const now = await publishedOf(name);
     if (now.version === writing.base.md5 && now.template === writing.base.text && now.entry?.latest === published.entry?.latest) return now;
     const user = now.entry?.versions.find(one => one.version === now.version)?.author || t('Another user');
     // The draft of a prompt that was deleted stays as it is.
-    if (now.version) writing.write(merge(writing.now(), writing.original, plain(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
+    if (now.version) writing.write(merge(writing.now(), writing.original, normalizeLineEndings(now.template), { mine: t('Your draft'), theirs: `${user}, ${now.version}` }).text);
     writing.rebase(baseOf(now));
     client.setQueryData(keyOf(name), now);
     setTheirs({ user, version: now.version });
@@ -119,14 +119,14 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   return (
     <>
       {(theirs !== null || isMarked) && (
-        <div className="note warn" role="alert" key={theirs?.version} ref={intoSight}>
+        <div className="note warn" role="alert" key={theirs?.version} ref={scrollIntoViewRef}>
           <p>
             {theirs && <strong>{theirs.version ? t('{{user}} published version {{version}}, which is now the latest.', theirs) : t('The prompt was deleted while you were editing.')}</strong>}{' '}
             {isMarked ? t('You both changed the same lines. Resolve each conflict.') : theirs?.version ? t('The changes were merged. Review the result before you publish.') : t('Your draft is kept.')}
           </p>
           {isMarked &&
             (['mine', 'theirs'] as const).map(whose => (
-              <button key={whose} type="button" className="button" onClick={() => writing.write(choose(writing.now(), whose))}>
+              <button key={whose} type="button" className="button" onClick={() => writing.write(resolveConflicts(writing.now(), whose))}>
                 {whose === 'mine' ? t('Use my changes') : t('Use their changes')}
               </button>
             ))}
@@ -188,7 +188,7 @@ function Writing({ name, published }: { name: AiName; published: Published }) {
   );
 }
 
-/** Beside the template: the button, the variables, and what the prompt has beside its versions. `reason` says why the button is off. */
+/** The side panel: publish button, variables and attributes. `reason` explains why the button is disabled. */
 function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; reason: string; onGoOn: () => void }) {
   const { t } = useTranslation();
   const { rules } = useNamespaceSettings()(name.namespaceId);
@@ -219,7 +219,7 @@ function Side({ name, draft, reason, onGoOn }: { name: AiName; draft: Draft; rea
           <p className="help">{reason}</p>
         ) : (
           <p className="help no-phone">
-            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('is the shortcut')}
+            <kbd>Ctrl</kbd> <kbd>Enter</kbd> {t('to review and publish')}
           </p>
         )}
         <p className="help no-phone">

@@ -13,7 +13,7 @@ import { type Entry, type Version, isResource, mainVersion } from './kinds';
 import { compare } from './numbers';
 import { Marks } from './parts';
 import { RollBack } from './rollback';
-import { Turn } from './states';
+import { ChangeVersionState } from './states';
 
 const SIZE = 50;
 
@@ -31,7 +31,7 @@ export function Versions({ entry }: { entry: Entry }) {
   const find = (version: string): Version | undefined => versions.find(one => one.version === version);
   const chosen = find(filter('to')) ?? find(mainVersion(entry))!;
   const others = versions.filter(one => one !== chosen);
-  /** Without a choice it is the version before, so that the diff is what the chosen one has changed. */
+  /** Defaults to the previous version, so that the diff shows the selected version's changes. */
   const other = others.find(one => one.version === filter('from')) ?? versions[versions.indexOf(chosen) + 1] ?? others.at(-1);
   const [older, newer] = other && versions.indexOf(other) < versions.indexOf(chosen) ? [chosen, other] : [other, chosen];
   const first = (Math.max(1, Number(filter('page')) || 1) - 1) * SIZE;
@@ -89,7 +89,7 @@ export function Versions({ entry }: { entry: Entry }) {
         <Compared name={entry} before={older?.version ?? ''} after={newer.version} />
       </div>
       {asked?.what === 'back' && <RollBack name={entry} version={asked.version} onClose={close} />}
-      {(asked?.what === 'online' || asked?.what === 'offline') && <Turn name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />}
+      {(asked?.what === 'online' || asked?.what === 'offline') && <ChangeVersionState name={entry} version={asked.version} isOn={asked.what === 'online'} onClose={close} />}
       {asked?.what === 'delete' && <Delete name={entry} version={asked.version} onClose={close} />}
     </div>
   );

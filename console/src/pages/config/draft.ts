@@ -1,8 +1,8 @@
 // The state of the editor and the fields beside it. All of it is kept as a draft.
 
 import { useEffect, useEffectEvent, useMemo, useRef, useState } from 'react';
-import { type Draft, type DraftName, type Fields, KEEP_NOW, keep, kept } from '../../lib/drafts';
-import { plain } from '../../lib/ends';
+import { type Draft, type DraftName, type Fields, FLUSH_DRAFTS, saveDraft, loadDraft } from '../../lib/drafts';
+import { normalizeLineEndings } from '../../lib/ends';
 import type { Read } from '../../ui/editor';
 
 /**
@@ -11,7 +11,7 @@ import type { Read } from '../../ui/editor';
  */
 const PAUSE_MS = 1_000;
 
-/** The same for the first key, so that the page soon offers to publish, ms. */
+/** The delay after the first keystroke, so that the publish button is enabled quickly, ms. */
 const FIRST_MS = 100;
 
 /** During continuous typing, the editor is read at this interval, ms. */
@@ -27,28 +27,30 @@ export interface Base {
   md5: string;
 }
 
-export interface Writing {
+export interface DraftState {
   /** The published content that this one began from. */
   base: Base;
-  /** That content as the editor has it. */
+  /** The base content with normalized line endings. */
   original: string;
   text: string;
   fields: Fields;
   /** Whether content or fields differ from what is published. */
   isChanged: boolean;
-  /** Grows when the page changes the content; the editor then takes it. */
+  /** Whether the editor opened with a saved draft that has not been published or discarded since. */
+  isRestored: boolean;
+  /** Incremented when the page replaces the content, so that the editor reloads it. */
   edition: number;
-  /** Grows when the draft is published or discarded. */
+  /** Incremented when the draft is published or discarded. */
   round: number;
-  /** For the editor: something was typed. */
+  /** The editor's change callback. */
   typed: (read: Read) => void;
-  /** The content with the last key, also when it was typed just now. */
+  /** The current content, including the latest keystroke. */
   now: () => string;
   write: (text: string) => void;
   setField: (name: keyof Fields, value: string) => void;
-  /** Other content is published now; what is typed stays. */
+  /** Updates the base version and keeps the draft. */
   rebase: (base: Base) => void;
-  /** What was typed is published. */
+  /** Marks the draft as published. */
   published: (base: Base) => void;
   discard: () => void;
 }
@@ -57,16 +59,16 @@ export interface Writing {
 const differ = (given: Partial<Fields>, published: Fields): boolean => (Object.keys(published) as (keyof Fields)[]).some(one => one !== 'why' && (given[one] ?? published[one]) !== published[one]);
 
 /** `published`: fields of the published version, or of a new config. */
-export function useWriting(name: DraftName, source: Base, published: Fields): Writing {
+export function useDraftState(name: DraftName, source: Base, published: Fields): DraftState {
   const [begun] = useState(() => {
-    const draft = kept(name);
+    const draft = loadDraft(name);
     // Another tab may have published this very content.
-    const isOld = draft !== null && draft.text === plain(source.text) && !differ(draft, published);
+    const isOld = draft !== null && draft.text === normalizeLineEndings(source.text) && !differ(draft, published);
     return isOld ? null : draft;
   });
   const [base, setBase] = useState<Base>(begun ? { text: begun.base, md5: begun.md5 } : source);
-  const [text, show] = useState(() => begun?.text ?? plain(source.text));
-  /** As `text`, also for work that began before it was typed. */
+  const [text, show] = useState(() => begun?.text ?? normalizeLineEndings(source.text));
+  /** The latest `text`, for asynchronous work that started before an edit. */
   const last = useRef(text);
   const setText = (text: string): void => {
     last.current = text;
@@ -79,7 +81,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   const [edition, setEdition] = useState(0);
   const [round, setRound] = useState(0);
   const unread = useRef<{ read: Read; timer: number; sinceMs: number } | null>(null);
-  const original = useMemo(() => plain(base.text), [base]);
+  const original = useMemo(() => normalizeLineEndings(base.text), [base]);
   const fields = { ...published, ...given };
   const hasOtherFields = differ(given, published);
   const isChanged = text !== original || hasOtherFields;
@@ -111,7 +113,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   const save = useEffectEvent(() => {
     const text = now();
     const isChanged = text !== original || hasOtherFields;
-    // A page that only looks does not end the draft of another tab.
+    // A tab without edits must not delete another tab's draft.
     if (!isChanged && !isKept.current) return;
     isKept.current = isChanged;
     // Only a change makes a draft the newest one, not a reload of its tab.
@@ -119,7 +121,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     const isSame = before?.text === text && before.md5 === base.md5 && (Object.keys(given) as (keyof Fields)[]).every(one => given[one] === before[one]);
     const draft: Draft = { ...given, md5: base.md5, base: base.text, text, at: isSame ? before.at : Date.now() };
     saved.current = draft;
-    keep(name, isChanged ? draft : null);
+    saveDraft(name, isChanged ? draft : null);
   });
   useEffect(() => {
     const later = setTimeout(() => save(), isChanged ? KEEP_MS : 0);
@@ -128,11 +130,11 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
   useEffect(() => {
     const leave = (): void => save();
     addEventListener('pagehide', leave);
-    addEventListener(KEEP_NOW, leave);
+    addEventListener(FLUSH_DRAFTS, leave);
     document.addEventListener('visibilitychange', leave);
     return () => {
       removeEventListener('pagehide', leave);
-      removeEventListener(KEEP_NOW, leave);
+      removeEventListener(FLUSH_DRAFTS, leave);
       document.removeEventListener('visibilitychange', leave);
       leave();
     };
@@ -149,6 +151,7 @@ export function useWriting(name: DraftName, source: Base, published: Fields): Wr
     text,
     fields,
     isChanged,
+    isRestored: begun !== null && round === 0 && isChanged,
     edition,
     round,
     typed,

@@ -5,11 +5,12 @@ import { useDeferredValue, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { isAddress, partsOf } from '../../lib/addresses';
-import { addressesOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
+import { addressesOf, listenersOf, reach, ruleOf, grayKeyFor } from '../../lib/published';
 import { inList } from '../../lib/punctuation';
 import { type Change, asGray, changeOf } from '../../lib/release';
 import { Field } from '../../ui/parts';
 import { Release } from '../../ui/release';
+import { UnreachableNodes } from '../clients/silent';
 import type { Published } from '../config';
 import { StopGrayRelease, ReleaseToAll } from './ending';
 
@@ -55,13 +56,17 @@ function Reach({ name, kind, expression }: { name: ConfigName; kind: string; exp
     retry: false,
     queryFn: () => reach(name, kind, asked),
   });
+  const silent = useQuery({ queryKey: ['readers', name], queryFn: () => listenersOf(name) }).data?.silent ?? [];
   if (asked === '' || !query.data) return null;
   const { listening, reached, addresses } = query.data;
   return (
-    <p role="status" className={reached === 0 ? 'warn' : 'second'}>
-      {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
-      {reached > 5 && ' …'}
-    </p>
+    <>
+      <p role="status" className={reached === 0 ? 'warn' : 'second'}>
+        {t('Matches {{reached}} of {{listening}} current listeners.', { reached, listening })} {inList(addresses.slice(0, 5))}
+        {reached > 5 && ' …'}
+      </p>
+      <UnreachableNodes ids={silent} />
+    </>
   );
 }
 
@@ -98,12 +103,12 @@ export function NewGrayRelease({ name, published, onClose, onDone }: { name: Con
     >
       <Field name={t('Select clients by')}>
         <select value={kind} onChange={event => setKind(event.target.value)}>
-          <option value="beta">{t('IP address (beta)')}</option>
+          <option value="beta">{t('Client IP addresses')}</option>
           <option value="tag">{t('Client tag')}</option>
           <option value="label">{t('Client labels')}</option>
         </select>
       </Field>
-      <Field name={t('Match')} help={help[kind]} error={error}>
+      <Field name={t('Gray rule')} help={help[kind]} error={error}>
         <input name="expression" className="mono" required autoFocus aria-invalid={error !== ''} value={expression} onChange={event => setExpression(event.target.value)} />
       </Field>
       <Reach name={name} kind={kind} expression={expression.trim()} />

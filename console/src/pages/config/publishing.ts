@@ -2,19 +2,19 @@
 
 import { useEffect, useEffectEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type Config, type ConfigName, Refusal, type GrayVersion } from '../../api';
+import { type Config, type ConfigName, ApiError, type GrayVersion } from '../../api';
 import { Superseded, check, syntaxOf } from '../../lib/checker';
-import { plain, withEndsOf } from '../../lib/ends';
+import { normalizeLineEndings, restoreLineEndings } from '../../lib/ends';
 import { messageOf } from '../../lib/format';
-import { hasMarks, merge } from '../../lib/merge';
+import { hasConflictMarkers, merge } from '../../lib/merge';
 import { newest } from '../../lib/published';
 import { type Change, type Released, changeOf, isConflict, needsApproval, sendChanges } from '../../lib/release';
 import { useRefresh } from '../../session';
 import type { Outcome, ReleaseProps, Typed } from '../../ui/release';
 import type { Sent } from './arrived';
-import type { Base, Writing } from './draft';
+import type { Base, DraftState } from './draft';
 
-/** What another user has published. */
+/** A version published concurrently by another user. */
 interface Theirs {
   text: string;
   md5: string;
@@ -37,16 +37,17 @@ interface Work {
   name: ConfigName;
   source: Config | GrayVersion | null;
   gray?: GrayVersion;
-  writing: Writing;
+  writing: DraftState;
+  isReviewing: boolean;
   onReview: (shows: boolean) => void;
 }
 
-export function usePublishing({ name, source, gray, writing, onReview }: Work) {
+export function usePublishing({ name, source, gray, writing, isReviewing, onReview }: Work) {
   const { t } = useTranslation();
   const refresh = useRefresh();
   const [theirs, setTheirs] = useState<Theirs | null>(null);
   const [state, setState] = useState(IDLE);
-  /** What the release dialog is open with. */
+  /** The state of the open release dialog. */
   const [asked, setAsked] = useState<{ change: Change; begin: Begin } | null>(null);
   /** The dialog's input from before the conflict. */
   const [typed, setTyped] = useState<Begin>({});
@@ -56,25 +57,36 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   /** The published content that the draft has taken in, and may replace. */
   const base: Base = theirs ?? writing.base;
 
-  /** What was published after the draft began, unless this page has published it or has taken it in. */
+  /** A version published after the draft began, unless this page published or merged it. */
   const newer = source && source.md5 !== base.md5 && !theirs && !state.busy && !state.sent ? source : null;
   const isUntouched = writing.text === original;
   const takeNewer = useEffectEvent(({ content, md5 }: Config | GrayVersion) => {
     if (writing.now() !== original) return;
     writing.rebase({ text: content, md5 });
-    writing.write(plain(content));
+    writing.write(normalizeLineEndings(content));
   });
   // Without a change of the content, the editor shows what is published.
   useEffect(() => {
     if (newer && isUntouched) takeNewer(newer);
   }, [newer, isUntouched]);
 
-  /** Puts the changes of both together, to be looked at. */
+  const readPublished = useEffectEvent(published);
+  const warnIfOutdated = useEffectEvent((now: Config | GrayVersion | null) => {
+    if (!isReviewing || state.busy || !now || now.md5 === base.md5) return;
+    setState({ ...state, sent: null });
+    void refresh();
+  });
+  // The diff compares with the draft's base, which may be outdated. If this check fails, publishing still detects the conflict.
+  useEffect(() => {
+    if (isReviewing) readPublished().then(now => warnIfOutdated(now), () => {});
+  }, [isReviewing]);
+
+  /** Merges both changes for review. */
   const mergeDraft = (text: string, now: Config | GrayVersion | null): void => {
     const user = (now && 'createUser' in now && now.createUser) || t('another user');
     const other: Theirs = { text: now?.content ?? '', md5: now?.md5 ?? '', user };
     setTheirs(other);
-    writing.write(merge(text, plain(base.text), plain(other.text), { mine: t('your draft'), theirs: user }).text);
+    writing.write(merge(text, normalizeLineEndings(base.text), normalizeLineEndings(other.text), { mine: t('your draft'), theirs: user }).text);
     onReview(true);
     setState(IDLE);
     // Tags and description that only the others have changed are theirs from now on.
@@ -91,14 +103,14 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
 
   const drafted = (): Change => {
     const own = gray ? {} : { configTags: fields.tags, desc: fields.description || undefined };
-    const change = changeOf(name, source, withEndsOf(base.text, writing.now()), { ...own, type: fields.type });
+    const change = changeOf(name, source, restoreLineEndings(base.text, writing.now()), { ...own, type: fields.type });
     return { ...change, md5: base.md5, before: change.before && { ...change.before, content: base.text } };
   };
 
   const finish = async (sent: Sent): Promise<void> => {
     setState({ ...IDLE, busy: true });
     await refresh();
-    // Without an answer, the next change of the draft is put together with what is published.
+    // If the request fails, the next edit is merged with the published version.
     const now = await published().catch(() => null);
     setTheirs(null);
     setTyped({});
@@ -121,11 +133,11 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
       await finish({ ...(await sendChanges([change], route)), change });
     } catch (error) {
       // The rules have changed since the page was opened.
-      if (needsApproval(error) || (error instanceof Refusal && error.isForbidden)) return refresh().then(() => ask());
+      if (needsApproval(error) || (error instanceof ApiError && error.isForbidden)) return refresh().then(() => ask());
       if (!isConflict(error)) throw error;
       const now = await published();
       if (!now || now.content !== change.after!.content) return mergeDraft(writing.now(), now);
-      // An earlier try has arrived, only its answer has not. The id of this one would undo nothing.
+      // An earlier attempt succeeded, but its response was lost. Reverting this release ID would have no effect.
       await sendChanges([{ ...change, md5: now.md5 }], route);
       await finish({ change });
     }
@@ -135,7 +147,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const withDraft = async (work: (text: string) => Promise<void>): Promise<void> => {
     const text = writing.now();
     const isNew = writing.base.md5 === '';
-    if (state.busy || asked || text.trim() === '' || (theirs && hasMarks(text)) || !(writing.isChanged || text !== original || isNew)) return;
+    if (state.busy || asked || text.trim() === '' || (theirs && hasConflictMarkers(text)) || !(writing.isChanged || text !== original || isNew)) return;
     setState({ ...IDLE, busy: true });
     try {
       await work(text);
@@ -149,13 +161,13 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
   const onDone = async ({ answer, isProposed, startsGray, changes }: Outcome<Released>): Promise<void> => {
     if (!isProposed && !startsGray) return finish({ ...answer, change: changes[0]! });
     writing.discard();
-    // These belong to the config, not to a gray release: they stay a draft.
+    // These fields belong to the config, not to a gray release, so they remain in the draft.
     const before = changes[0]!.before?.attributes;
     if (startsGray && fields.description !== (before?.['desc'] ?? '')) writing.setField('description', fields.description);
     if (startsGray && fields.tags !== (before?.['configTags'] ?? '')) writing.setField('tags', fields.tags);
   };
 
-  /** The dialog closes over the content with both changes. What was typed is there when it opens again. */
+  /** Close the dialog to show the merged content. Its input is restored when it reopens. */
   const onConflict = async ({ why, ...rest }: Typed): Promise<void> => {
     writing.setField('why', why);
     setTyped(rest);
@@ -176,7 +188,7 @@ export function usePublishing({ name, source, gray, writing, onReview }: Work) {
     theirs,
     newer: isUntouched ? null : newer,
     isCurrent,
-    isMarked: theirs !== null && hasMarks(writing.text),
+    isMarked: theirs !== null && hasConflictMarkers(writing.text),
     /** Publishes now. A syntax error leads to the dialog. */
     publish: () => withDraft(async text => ((await check(syntax, text)) ? ask() : send())),
     ask: (begin?: Begin) => withDraft(() => ask(begin)),

@@ -5,7 +5,7 @@ import { useTranslation } from 'react-i18next';
 import type { ConfigName, GrayVersion } from '../../api';
 import { part } from '../../lib/part';
 import { type Audience, type Listeners, addressesOf, audienceOf, ruleOf } from '../../lib/published';
-import { grown, nextStep } from '../../lib/steps';
+import { expandAddresses, nextStep } from '../../lib/steps';
 import { Time } from '../../ui/parts';
 import { Release } from '../../ui/release';
 import { useGrayScope } from '../../ui/grayscope';
@@ -25,7 +25,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
   const { t } = useTranslation();
   const who = useGrayScope()(gray);
   const [asked, setAsked] = useState<Asked>(null);
-  // What a dialog shows stays as it is.
+  // Keep the data stable while a dialog is open.
   usePublished(name, asked === null && WATCH_MS);
   const { config, grayVersions, canWrite, rights } = published;
   const addresses = [...new Set(found.clients.map(one => one.ip))].sort();
@@ -42,7 +42,7 @@ export function Rollout({ name, published, gray, found }: { name: ConfigName; pu
               {t('Stop gray release')}
             </button>
             {next !== null && (
-              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: grown(reached, addresses, next) })}>
+              <button type="button" className="button" onClick={() => setAsked(asked ?? { what: 'next', addresses: expandAddresses(reached, addresses, next) })}>
                 {t('Expand to {{count}} addresses', { count: next })}
               </button>
             )}
@@ -101,7 +101,7 @@ function Side({ title, scope, publishedMs, audience, isGray = false }: { title: 
       <p className="second">{scope}</p>
       <p className="help">
         {publishedMs === undefined ? (
-          t('Nothing is published under this name')
+          t('No stable version')
         ) : (
           <>
             {t('Last modified')} <Time ms={publishedMs} />

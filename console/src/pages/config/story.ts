@@ -1,4 +1,4 @@
-// What only the history knows of a gray version: why it was published, and which stable version it is based on.
+// Reads the change messages and the base version of a gray release from the history.
 
 import { type ConfigName, type HistoryRow, type Page, type GrayVersion, get } from '../../api';
 import { partsOfReason } from '../../lib/reasons';
@@ -16,14 +16,14 @@ export const joined = (reasons: string[]): string =>
     return all && new TextEncoder().encode(longer).length > BYTES_MAX ? all : longer;
   }, '');
 
-export interface Story {
+export interface GrayHistory {
   /** The change descriptions since the gray release began, oldest first. The release to all clients includes them. */
   reason: string;
   /** The stable content when it began; `null`: no stable version was published since. */
   base: string | null;
 }
 
-export async function storyOf(name: ConfigName, gray: GrayVersion): Promise<Story> {
+export async function grayHistoryOf(name: ConfigName, gray: GrayVersion): Promise<GrayHistory> {
   const { pageItems } = await get<Page<HistoryRow>>('v3/console/cs/history/list', { ...name, pageNo: 1, pageSize: ROWS_MAX, withMd5: true });
   const isOwn = (row: HistoryRow): boolean => row.grayName === gray.grayName;
   const told = (row: HistoryRow) => partsOfReason(row.changeMessage ?? '');
@@ -34,6 +34,6 @@ export async function storyOf(name: ConfigName, gray: GrayVersion): Promise<Stor
   const reason = joined(reasons.reverse());
   const first = since.findLast(row => row.publishType !== 'gray' && (start >= 0 || row.modifyTime > gray.modifyTime));
   if (!first || first.opType.trim() === 'I') return { reason, base: first ? '' : null };
-  // Of an update or a deletion, the row has the content from before.
+  // The history row of an update or deletion contains the previous content.
   return { reason, base: (await get<HistoryRow>('v3/console/cs/history', { ...name, nid: first.id })).content ?? '' };
 }

@@ -20,7 +20,7 @@ interface Props {
   now: HistoryRow | undefined;
   /** An earlier version with the published content, if other versions were published between them. */
   same: HistoryRow | undefined;
-  /** What is compared: by the first column, and by the second one. */
+  /** The versions selected in the From and To columns. */
   pair: [string, string];
   older: string;
   newer: string;
@@ -64,7 +64,7 @@ export function Versions({ found, published, now, same, pair: [chosen, compared]
               false,
               <>
                 <th scope="row">
-                  {t('Published now')}
+                  {t('Current version')}
                   <span className="under">{published.config.createUser}</span>
                 </th>
                 <td className="n">

@@ -3,8 +3,8 @@
 import { useQuery } from '@tanstack/react-query';
 import { type ReactNode, Suspense, useId, useRef, useState } from 'react';
 import { useTranslation } from 'react-i18next';
-import { type ConfigHit, type Namespace, Refusal, postJson, upload } from '../../api';
-import { inOwnWords } from '../../i18n/server';
+import { type ConfigHit, type Namespace, ApiError, postJson, upload } from '../../api';
+import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS } from '../../lib/ai';
 import { configIn } from '../../lib/archive';
 import { attributesOf } from '../../lib/attributes';
@@ -59,10 +59,10 @@ interface Transferred extends Released {
   unrecognizedData?: { itemName: string }[];
 }
 
-/** The server refuses each config by itself. If a rule is the reason, the whole release needs another route. */
+/** The server rejects configs individually. If an approval rule is the cause, the whole release needs another mode. */
 function unlessRuled(told: Transferred): Transferred {
   const ruled = told.failData?.find(one => isApprovalText(one.message ?? ''));
-  if (ruled) throw new Refusal(403, ruled.message!);
+  if (ruled) throw new ApiError(403, ruled.message!);
   return told;
 }
 
@@ -96,7 +96,7 @@ function GoalFields({ label, among, goal, canStop = true, onChange }: { label: s
 /** Configs that a list names. */
 const LISTED_MAX = 200;
 
-/** What overwrites configs: the namespace, and how to read the new content of each. */
+/** The target namespace of an overwrite, and a loader for each config's new content. */
 interface Incoming {
   namespaceId: string;
   read: (item: Item) => Promise<Version>;
@@ -128,7 +128,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   const { t } = useTranslation();
   const [most, setMost] = useState(LISTED_MAX);
   const actions: Partial<Record<string, string>> = { 'create': t('new'), 'overwrite': t('Overwrite'), 'same content': t('unchanged') };
-  const named = (all: Item[] = [], more: (message: string) => string | undefined = inOwnWords): string[] =>
+  const named = (all: Item[] = [], more: (message: string) => string | undefined = localizeMessage): string[] =>
     all.map(({ group, dataId, message }) => [`${group} / ${dataId}`, message && more(message)].filter(Boolean).join(punct(': ')));
   const diffAt = (at: number): ReactNode => {
     const item = done.plannedData![at]!;
@@ -173,7 +173,7 @@ function Outcome({ done, planned, incoming }: { done: Transferred; planned: bool
   );
 }
 
-/** The release of an import or a copy. What could not be written is listed afterwards. */
+/** The release dialog for an import or clone. Failed configs are listed afterwards. */
 function Transfer({ send, incoming, onClose, ...rest }: ReleaseProps<Transferred> & { incoming?: Incoming } & Required<Pick<ReleaseProps<Transferred>, 'send'>>) {
   const { t } = useTranslation();
   const [left, setLeft] = useState<Transferred | null>(null);
@@ -200,7 +200,7 @@ export function Import({ onClose }: { onClose: () => void }) {
   const { t } = useTranslation();
   const { own, first = '' } = useWritable(true);
   const [chosen, setGoal] = useState<Goal>();
-  /** `turn` tells a file from an earlier one with the same name. */
+  /** `turn` distinguishes files with the same name. */
   const [{ file, turn }, setFile] = useState<{ file?: File; turn: number }>({ turn: 0 });
   const goal = chosen ?? { namespaceId: first, policy: 'SKIP' };
   const place = useNamespaceName();

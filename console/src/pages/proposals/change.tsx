@@ -1,10 +1,10 @@
-// One change of a proposal: what it concerns, its attributes, its syntax and its diff.
+// One change of a proposal: target, attributes, syntax errors and diff.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
-import { inOwnWords } from '../../i18n/server';
+import { localizeMessage } from '../../i18n/server';
 import { AI_GROUPS, type AiName, aiKindName, aiPath } from '../../lib/ai';
 import { sentence } from '../../lib/format';
 import { revealed, withReturnsMarked } from '../../lib/hidden';
@@ -17,8 +17,8 @@ import { indented } from '../../lib/readable';
 import type { AttributeChange } from '../../lib/release';
 import '../../styles/ai.css';
 import { NamespaceName } from '../../ui/namespace';
-import { Apart, Attributes } from '../../ui/release/preview';
-import { generalText } from './before';
+import { UnaffectedClients, Attributes } from '../../ui/release/preview';
+import { stableContentAt } from './before';
 import { ResourceChange } from './resource';
 
 const Diff = part(() => import('../../ui/editor'), 'Diff');
@@ -37,7 +37,7 @@ export const Title = ({ name }: { name: Proposed }) => (
   </h2>
 );
 
-/** What a change concerns, and in which namespace. */
+/** The target of a change, with its namespace. */
 export function Named({ name, isLink = false }: { name: Proposed; isLink?: boolean }) {
   const { t } = useTranslation();
   const entry = entryOf(name);
@@ -61,7 +61,7 @@ export function Named({ name, isLink = false }: { name: Proposed; isLink?: boole
   );
 }
 
-/** The rule of a gray version is shown even if it stays: it says who gets the content. */
+/** Show the gray rule even if unchanged, because it determines which clients get the content. */
 function attributesIn({ type, attributes, changedAttributes }: ProposedText, { grayName }: Proposed, isPublished: boolean): AttributeChange[] {
   // Only the new values are known of what is published, and to a node of version 0.3.
   const changed = isPublished ? undefined : changedAttributes;
@@ -71,8 +71,7 @@ function attributesIn({ type, attributes, changedAttributes }: ProposedText, { g
 }
 
 /**
- * The content that a change was based on; `undefined`: it is not known any more. What others have published since is no part of the
- * change.
+ * The base content of a change; `undefined` if no longer stored. Later publishes are not part of the diff.
  */
 function madeFrom({ live, liveMd5, base, earlier, isOutdated }: ProposedText, name: Proposed, { phase }: Proposal): string | null | undefined {
   if (phase === 'open') return isOutdated ? (base ?? live) : earlier ? earlier.content : live;
@@ -88,7 +87,7 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
   // The clients of a new gray version have the content of the config so far.
   const isNewGray = !entry && Boolean(name.grayName) && content !== null && (isOpen ? !isOutdated && !earlier && text.live === null : name.oldMd5 === '');
   const endedMs = isOpen ? undefined : proposal.endedMs;
-  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => generalText(nameOf(name), endedMs), enabled: isNewGray && shows });
+  const general = useQuery({ queryKey: ['config of a new variant', proposal.id, nameOf(name), endedMs], queryFn: () => stableContentAt(nameOf(name), endedMs), enabled: isNewGray && shows });
   const before = (isNewGray ? general.data : undefined) ?? madeFrom(text, name, proposal);
   const readable = (one: string): string => withReturnsMarked(AI_GROUPS[name.groupName] ? indented(one) : one);
   const resource = name.resourceRevision === undefined ? null : entry;
@@ -106,10 +105,10 @@ export function Change({ proposal, name, text, isShown }: { proposal: Proposal; 
         <Attributes changed={changed} />
         {syntaxError && (
           <p className="bad" role="alert">
-            <strong>{t('Syntax error.')}</strong> {sentence(inOwnWords(syntaxError))}
+            <strong>{t('Syntax error.')}</strong> {sentence(localizeMessage(syntaxError))}
           </p>
         )}
-        {shows && isOpen && !entry && !name.grayName && content !== null && <Apart name={name} ending={ending} />}
+        {shows && isOpen && !entry && !name.grayName && content !== null && <UnaffectedClients name={name} ending={ending} />}
         {isOpen && earlier && (
           <p className="second">
             <Link to={`/proposals/${earlier.id}`}>{t('Based on proposal {{number}}, which is scheduled earlier.', { number: earlier.id })}</Link>

@@ -4,7 +4,7 @@ import { useQuery } from '@tanstack/react-query';
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { get, put } from '../../api';
-import { plain } from '../../lib/ends';
+import { normalizeLineEndings } from '../../lib/ends';
 import { EMERGENCY, EMERGENCY_RULES, PROPOSALS, type Proposal, type ProposedText } from '../../lib/proposals';
 import { nameOf, rightsTo } from '../../lib/published';
 import { type Change, revise, sendChanges } from '../../lib/release';
@@ -18,7 +18,7 @@ import { Rules } from './rules';
 
 interface Props {
   proposal: Proposal;
-  /** Of the revision that is shown. */
+  /** From the displayed revision. */
   texts: ProposedText[];
   onReadAgain: () => Promise<void>;
 }
@@ -37,7 +37,7 @@ export function EmergencyPublish({ proposal: { id, revision, configs, author, re
   if (!rights?.emergency) return null;
   return (
     <>
-      <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => plain(one.content ?? ''))))}>
+      <button type="button" className="button danger" onClick={() => setChanges(changesOf(configs, texts, texts.map(one => normalizeLineEndings(one.content ?? ''))))}>
         {t('Emergency publish…')}
       </button>
       {changes && (
@@ -71,7 +71,7 @@ export function EmergencyRules({ proposal, onReadAgain }: Omit<Props, 'texts'>) 
   const { data: canSkipApproval } = useQuery({ queryKey: ['may hurry', namespaceId], queryFn: () => canSkipApprovalIn(namespaceId) });
   const lower = async (): Promise<void> => {
     const now = (await get<Proposal[]>(PROPOSALS, { id })).find(one => one.id === id);
-    // Otherwise rules that were set meanwhile would be lost. The page then says what has happened.
+    // Do not overwrite rules that were changed concurrently. The page reports the conflict.
     if (now?.phase === 'open' && now.revision === revision && !now.isOutdated) {
       await put(APPROVALS, { namespaceId, rules: JSON.stringify(rules), emergencyReason: why.trim() });
       await close(id, author === user, EMERGENCY_RULES);

@@ -1,16 +1,17 @@
-// Beside the diffs of a proposal: the decisions that this user can make, and what has happened to it.
+// The side panel of a proposal: available actions and timeline.
 
 import { useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { put } from '../../api';
 import { text } from '../../lib/form';
-import { ahead } from '../../lib/format';
+import { formatSchedule } from '../../lib/format';
 import { partsOf } from '../../lib/moments';
-import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, lastWords } from '../../lib/proposals';
+import { PROPOSALS, type Proposal, canApprove, isEmergencyPublished, closingComment } from '../../lib/proposals';
 import { useRefresh, useSession } from '../../session';
 import { Field, FormDialog, Time } from '../../ui/parts';
 import { NamespaceName } from '../../ui/namespace';
 import { TimeField, atMsOf } from '../../ui/release/time';
+import { ProposalApprovers } from './approvers';
 import { Named } from './change';
 import { useWasTimed } from './timed';
 
@@ -62,6 +63,7 @@ export function Side({ isShown, ...reading }: Reading & { isShown: boolean }) {
         <section className="stack">
           {needed > 0 && <h2>{isApproved ? t('Approved') : t('{{given}} of {{needed}} approvals', { given, needed })}</h2>}
           {user !== null && proposal.editors.includes(user) && !isApproved && <p className="help">{t('You cannot approve your own changes.')}</p>}
+          {needed > 0 && !isApproved && !proposal.isOutdated && !actions.includes('approve') && <ProposalApprovers proposal={proposal} />}
           {actions.map(action => (
             <button key={action} type="button" className={`button wide ${isMain(action) ? 'main' : ''}`} disabled={!isShown && action !== 'reject' && action !== 'withdraw'} onClick={() => setAsked(action)}>
               {names[action]}
@@ -104,7 +106,7 @@ function Ask({ proposal, seen, hasSyntaxError, onReadAgain, action, title, onClo
     }
     await (action === 'schedule' ? onReadAgain() : refresh());
   };
-  const time = schedule && ahead(schedule.atMs, i18n.language);
+  const time = schedule && formatSchedule(schedule.atMs, i18n.language);
   return (
     <FormDialog title={title} action={publishes ? t('Approve and publish') : title} danger={action === 'reject' || (hasSyntaxError && action !== 'withdraw')} onClose={onClose} onDo={decide}>
       {(action === 'publish' || action === 'approve') && <Concerned proposal={proposal} />}
@@ -181,7 +183,7 @@ function Events({ proposal }: { proposal: Proposal }) {
   const { id, revision, author, openedMs, revisedMs, comments, approvals, phase, endedBy, endedMs } = proposal;
   const by = (user: string) => ({ user: user || t('another user') });
   const hurried = isEmergencyPublished(proposal);
-  const reason = phase === 'rejected' || hurried ? lastWords(proposal) : undefined;
+  const reason = phase === 'rejected' || hurried ? closingComment(proposal) : undefined;
   const published = useWasTimed(proposal) ? t('Published automatically on schedule') : t('{{user}} published it', by(endedBy));
   const ends = { published, rejected: t('{{user}} rejected it', by(endedBy)), withdrawn: endedBy ? t('{{user}} withdrew it', by(endedBy)) : t('Closed automatically') };
   const timed = [

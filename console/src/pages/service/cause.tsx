@@ -6,7 +6,7 @@ import { useTranslation } from 'react-i18next';
 import { Link } from 'react-router';
 import { type AuditRow, type ConfigName, get } from '../../api';
 import { targetOf } from '../../lib/acts';
-import { isBack, wayBack } from '../../lib/back';
+import { matchesRollback, planRollback } from '../../lib/back';
 import { findSuspect } from '../../lib/cause';
 import { ACTIVITY } from '../../lib/happened';
 import type { ServiceName } from '../../lib/instances';
@@ -60,7 +60,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
   const canRollBack = useCanRollBack(config);
   const way = useQuery({
     queryKey: ['way back from the cause', config, row?.atMs],
-    queryFn: config ? () => wayBack(config, row?.atMs) : skipToken,
+    queryFn: config ? () => planRollback(config, row?.atMs) : skipToken,
     refetchInterval: 30_000,
     retry: false,
   });
@@ -77,7 +77,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
     );
   }
   if (!row || !config) return null;
-  const isRolledBack = !!way.data && way.data.later > 0 && isBack(way.data);
+  const isRolledBack = !!way.data && way.data.later > 0 && matchesRollback(way.data);
   const user = row.user || row.address;
   const minutes = Math.max(0, Math.round((sinceMs - row.atMs) / MINUTE_MS));
   const isGuess = suspect?.evidence === 'name';
@@ -119,7 +119,7 @@ export function Cause({ service, sinceMs, read: remembered, linksChanges }: Fail
   );
 }
 
-/** Since when a service fails, as far as the server knows. */
+/** When the service became unhealthy, if known. */
 export const failingSince = (instances: { healthy: boolean; enabled: boolean; sinceMs?: number | null }[]): number | undefined => {
   const since = instances.flatMap(one => (one.enabled && !one.healthy && one.sinceMs ? [one.sinceMs] : []));
   return since.length > 0 ? Math.min(...since) : undefined;

@@ -3,13 +3,13 @@ import i18next from 'i18next';
 import { type FormEvent, useState } from 'react';
 import { useTranslation } from 'react-i18next';
 import { useNavigate } from 'react-router';
-import { Refusal, get, put, remove } from '../../api';
+import { ApiError, get, put, remove } from '../../api';
 import type { ServiceName } from '../../lib/instances';
 import * as together from '../../lib/together';
 import { useRefresh, useSession } from '../../session';
 import { Empty, Loaded } from '../../ui/loaded';
 import { Field, FormDialog } from '../../ui/parts';
-import { Noticed } from './callers';
+import { AffectedCallers } from './callers';
 
 interface ClusterSet {
   healthChecker: { type: string };
@@ -26,7 +26,7 @@ interface Described {
   clusterMap: Record<string, ClusterSet>;
 }
 
-/** `name=value` lines, as people write metadata. */
+/** Formats metadata as `name=value` lines. */
 const lines = (metadata: Record<string, string>): string =>
   Object.entries(metadata)
     .map(([name, value]) => `${name}=${value}`)
@@ -46,8 +46,8 @@ const fromLines = (text: string): Record<string, string> =>
   );
 
 /**
- * What `MetadataField` makes of the newest metadata. Lines cannot hold every name and value, so what was typed is
- * compared with what the same lines would have given untouched.
+ * Applies the edits in `MetadataField` to the latest metadata. The line format is lossy, so the input is compared with a round
+ * trip of the original.
  */
 export function metadataOf(form: FormData, shown: Record<string, string>, now: Record<string, string>): Record<string, string> {
   const typed = form.get('metadata') as string;
@@ -66,15 +66,15 @@ export function MetadataField({ metadata }: { metadata: Record<string, string> }
   );
 }
 
-/** What is done, which is not always what is set. */
+/** The effective health check, which may differ from the configured one. */
 function useCheckText(): (kind: string, ephemeral: boolean) => string {
   const { t } = useTranslation();
   const { healthChecks = 'all' } = useSession();
   return (kind, ephemeral) => {
-    if (ephemeral) return t('Not checked: health is based on heartbeats or connections');
-    if (kind !== 'TCP' && kind !== 'HTTP') return t('Not checked');
+    if (ephemeral) return t('No health check: health is based on heartbeats or connections');
+    if (kind !== 'TCP' && kind !== 'HTTP') return t('No health check');
     const isOff = healthChecks === 'off' || (kind === 'HTTP' && healthChecks === 'tcp');
-    return isOff ? t('Not checked: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
+    return isOff ? t('No health check: {{kind}} checks are off on this server (RNACOS_NAMING_HEALTH_CHECKS)', { kind }) : t('Health check: {{kind}}', { kind });
   };
 }
 
@@ -86,7 +86,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
   const [deleting, setDeleting] = useState(false);
   const [cluster, setCluster] = useState<string | null>(null);
   const query = useQuery({ queryKey: ['service', service], queryFn: () => get<Described>('v3/console/ns/service', { ...service }) });
-  if (query.error instanceof Refusal && query.error.status === 404) {
+  if (query.error instanceof ApiError && query.error.status === 404) {
     return <Empty title={t('This service no longer exists')} about={t('A service and its settings are removed one minute after its last instance.')} />;
   }
   return (
@@ -134,7 +134,7 @@ export function ServiceSettings({ service, isEmpty, canWrite }: { service: Servi
               }}
             >
               <p className="second">{t('Its settings are also deleted.')}</p>
-              <Noticed service={service} isCutOff />
+              <AffectedCallers service={service} isCutOff />
             </FormDialog>
           )}
         </div>
@@ -155,7 +155,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
       action={t('Save')}
       onClose={onClose}
       onDo={async form => {
-        // The same kind keeps its path and headers.
+        // Keep the path and headers if the type is unchanged.
         const healthChecker = kind === set.healthChecker.type ? set.healthChecker : { type: kind };
         await put('v3/console/ns/service/cluster', {
           ...service,
@@ -189,7 +189,7 @@ function EditCluster({ service, name, set, onClose }: { service: ServiceName; na
 function Values({ service, found, canWrite }: { service: ServiceName; found: Described; canWrite: boolean }) {
   const { t } = useTranslation();
   const refresh = useRefresh();
-  /** What the fields began with; others may have changed it since then. */
+  /** Initial form values, for merging concurrent changes. */
   const [{ shown, count }, show] = useState({ shown: found, count: 0 });
   const [told, setTold] = useState('');
   const save = async (form: FormData): Promise<void> => {

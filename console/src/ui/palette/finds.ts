@@ -1,14 +1,14 @@
-// What the server finds for the text in the palette. Each search has a small bound.
+// Server-side searches for the command palette, each with a small result limit.
 
 import { keepPreviousData, useQueries } from '@tanstack/react-query';
 import { type ConfigHit, type Lost, type MachineInstance, type Page, type Params, type ServiceHit, get } from '../../api';
 import { type AiHit, findAi } from '../../lib/ai';
 import { lostNamed } from '../../lib/lost';
-import { best, hasWords, isLikeAddress, readingsOf } from '../../lib/wanted';
+import { best, hasWords, isLikeAddress, interpretationsOf } from '../../lib/wanted';
 import { useReadable, useRights, useSession } from '../../session';
 import { useNamespaceName } from '../namespace';
 
-/** Maximum number of names of a kind that are asked for; the best of them are shown. */
+/** Maximum number of results fetched per kind; the best are shown. */
 const ASKED = 30;
 const CONTENTS = 4;
 /** A shorter text is in nearly every config. */
@@ -16,7 +16,7 @@ const CONTENT_CHARACTERS_MIN = 3;
 
 type NamedService = Pick<ServiceHit, 'namespaceId' | 'groupName' | 'name'>;
 
-export interface Finds {
+export interface SearchResults {
   configs: ConfigHit[];
   contents: ConfigHit[];
   /** Also those that have lost their last instance. */
@@ -36,11 +36,11 @@ async function findServices(params: Params & { name: string }): Promise<NamedSer
 }
 
 /** `isRested`: typing has paused, so the content of configs is searched too. */
-export function useFinds(text: string, isRested: boolean): Finds {
+export function useSearchResults(text: string, isRested: boolean): SearchResults {
   const rights = useRights();
   const { isAdministrator } = useSession();
   const place = useNamespaceName();
-  const readings = readingsOf(text, useReadable());
+  const readings = interpretationsOf(text, useReadable());
   const [configs, services] = [rights.any('r', 'config'), rights.any('r', 'naming')];
   const search = <T,>(what: string, enabled: boolean, ask: () => Promise<T>) => ({
     queryKey: ['palette', what, text, readings],
@@ -50,7 +50,7 @@ export function useFinds(text: string, isRested: boolean): Finds {
     staleTime: 5_000,
     retry: false,
   });
-  /** What any reading of the text finds, if each word is in its name or its place. `namesOf` has the name first. */
+  /** Results for all interpretations of the query where every word matches the name or location. `namesOf` returns the name first. */
   const byWords = async <One extends { namespaceId: string }>(ask: (params: Params & { name: string }) => Promise<One[]>, namesOf: (one: One) => string[]): Promise<One[]> => {
     const found = (await Promise.all(readings.map(reading => ask({ ...reading, pageNo: 1, pageSize: ASKED })))).flat();
     const once = new Map(found.map(one => [JSON.stringify([one.namespaceId, namesOf(one)]), one]));

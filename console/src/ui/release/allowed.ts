@@ -1,32 +1,32 @@
-// What the rules allow a user to do with a release, determined by dry runs.
+// Determines the allowed release modes with dry runs.
 
-import { Refusal } from '../../api';
+import { ApiError } from '../../api';
 import type { ConfigRights } from '../../lib/published';
-import { type Route, needsApproval } from '../../lib/release';
+import { type ReleaseOptions, needsApproval } from '../../lib/release';
 
-export interface Outlook<Answer> {
-  /** Dry runs do not say how many must approve: `approvals` is 1 if any must. */
+export interface ReleaseCheck<Answer> {
+  /** Dry runs do not report the required count, so `approvals` is 1 if any are needed. */
   rights: ConfigRights;
-  /** The answer to a dry run by the usual route: publishing, or else proposing. */
+  /** The dry run result for the default mode: publish, or else propose. */
   dry?: Answer;
-  /** Why the server would refuse that route. */
-  obstacle?: Refusal;
+  /** Why the server would reject that mode. */
+  obstacle?: ApiError;
 }
 
 /** Any reason will do for a dry run. */
-const DRY: Route = { reason: '', dryRun: true };
+const DRY: ReleaseOptions = { reason: '', dryRun: true };
 
-/** Whether the same request would fail again. A node that does not answer may do so in a moment. */
-const isFinal = (error: unknown): error is Refusal => error instanceof Refusal && error.status >= 200 && error.status < 500;
+/** Whether the error is permanent. An unreachable node may recover. */
+const isFinal = (error: unknown): error is ApiError => error instanceof ApiError && error.status >= 200 && error.status < 500;
 
-export async function lookAhead<Answer>(send: (route: Route) => Promise<Answer>, canWrite: boolean): Promise<Outlook<Answer>> {
-  const tryOut = (route: Partial<Route>): Promise<{ dry?: Answer; error?: unknown }> =>
+export async function checkRelease<Answer>(send: (route: ReleaseOptions) => Promise<Answer>, canWrite: boolean): Promise<ReleaseCheck<Answer>> {
+  const tryOut = (route: Partial<ReleaseOptions>): Promise<{ dry?: Answer; error?: unknown }> =>
     send({ ...DRY, ...route }).then(
       dry => ({ dry }),
       (error: unknown) => ({ error }),
     );
   const now = canWrite ? await tryOut({}) : {};
-  const write = canWrite && !(now.error instanceof Refusal && now.error.isForbidden);
+  const write = canWrite && !(now.error instanceof ApiError && now.error.isForbidden);
   const isRuled = needsApproval(now.error);
   const [usual, emergency] = await Promise.all([write && !isRuled ? now : tryOut({ propose: true }), isRuled && tryOut({ emergencyReason: 'dry run' })]);
   // Other failures are reported by the real request, which can be repeated.

@@ -1,4 +1,4 @@
-// A config that an undo leaves as it is: what is published now, and the way to its history.
+// A config that Undo skips: shows its current version and links to its history.
 
 import { useQuery } from '@tanstack/react-query';
 import { Suspense } from 'react';
@@ -18,13 +18,13 @@ const Diff = part(() => import('../editor'), 'Diff');
 interface Props {
   name: ConfigName;
   grayName?: string;
-  /** What the release has made of it, if the page knows. */
+  /** The result of the release, if known. */
   released?: Change;
   isShown: boolean;
   onLeave: () => void;
 }
 
-export function Overtaken({ name, grayName, released, isShown, onLeave }: Props) {
+export function SupersededChange({ name, grayName, released, isShown, onLeave }: Props) {
   const { t } = useTranslation();
   const query = useQuery({ queryKey: ['published instead', name, grayName], queryFn: () => newest(name, grayName), enabled: isShown && released !== undefined, gcTime: 0 });
   const [before, after] = [released?.after?.content ?? '', query.data?.content ?? ''];
@@ -44,7 +44,7 @@ export function Overtaken({ name, grayName, released, isShown, onLeave }: Props)
       {query.error && <Failed error={query.error} again={() => void query.refetch()} />}
       {query.isSuccess && before !== after && (
         <Suspense fallback={<div className="editor" />}>
-          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Published now')]} />
+          <Diff before={withReturnsMarked(before)} after={withReturnsMarked(after)} type={query.data?.type ?? 'text'} labels={[t('This release'), t('Current version')]} />
         </Suspense>
       )}
     </section>
