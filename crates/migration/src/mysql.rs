@@ -14,7 +14,7 @@ use self::rows::{config_attributes, config_content, is_enabled, parse_gray_rule,
 pub use self::time_zone::Zone;
 use crate::item::{
     Config, GrayVersionItem, Item, Name, Namespace, Permission, Role, SkippedItem, SourceEvent, User,
-    default_as_empty, default_as_public,
+    namespace_or_empty, namespace_or_public,
 };
 use crate::source::{Result, SourceError};
 
@@ -111,7 +111,7 @@ impl DatabaseReader<'_> {
 
     async fn read_namespaces(&mut self) -> Result<()> {
         for row in self.read_table("tenant_info").await?.unwrap_or_default() {
-            let id = default_as_empty(&string_column(&row, "tenant_id")).to_owned();
+            let id = namespace_or_empty(&string_column(&row, "tenant_id")).to_owned();
             if !id.is_empty() {
                 let (name, description) = (
                     string_column(&row, "tenant_name"),
@@ -169,7 +169,7 @@ impl DatabaseReader<'_> {
         for row in self.read_table("ai_resource").await?.unwrap_or_default() {
             let [kind, namespace, name] =
                 ["type", "namespace_id", "name"].map(|column| string_column(&row, column));
-            let what = format!("{kind} {}/{name}", default_as_public(&namespace));
+            let what = format!("{kind} {}/{name}", namespace_or_public(&namespace));
             let reason = match domain::ai::resource::Kind::parse(&kind) {
                 Some(_) => "the database table does not contain the content; import it from the Nacos URL",
                 None => "rnacos does not import this resource type from table ai_resource",

@@ -32,7 +32,7 @@ impl RecordConverter {
     #[cfg(feature = "sqlite")]
     pub(super) fn without_scopes() -> RecordConverter {
         let mut records = RecordConverter::default();
-        records.accounts.lacks_scopes = true;
+        records.accounts.scopes_missing = true;
         records
     }
 
