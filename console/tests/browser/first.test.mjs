@@ -114,7 +114,14 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   await page.getByLabel('Content of wide.txt').click();
   await page.keyboard.press('Control+End');
   await page.keyboard.type(' and new');
+  const restored = page.getByText('Your unpublished draft was restored.');
+  await page.getByRole('button', { name: 'Discard draft' }).waitFor();
+  assert.equal(await restored.count(), 0);
+  await page.reload();
+  await page.getByRole('radio', { name: '10.0.0.1' }).check();
+  await restored.waitFor();
   await published(page, 'Published to public as a gray version for 10.0.0.1.', { isOwn: true });
+  await restored.waitFor({ state: 'detached' });
   assert.equal(await read('wide.txt'), 'old');
   await page.getByRole('button', { name: 'Release to all clients…' }).click();
   await release(page, 'Release to all clients', { isOwn: true });

@@ -59,6 +59,8 @@ test('where a rule asks for it, a colleague approves a change before it is publi
   await mei.page.getByText('0 of 1 approvals').first().waitFor();
   await mei.page.getByText('Approvers need write access to everything that this proposal changes in public.').waitFor();
   assert.equal(await mei.page.getByRole('button', { name: 'Approve' }).count(), 0);
+  await go(mei.page, 'proposals');
+  await mei.page.getByText('Open proposals, including your own, are listed under “Open”.').waitFor();
 
   const { page, wrong } = await visit(at, 'proposals');
   await page.getByRole('link', { name: 'more room' }).click();
