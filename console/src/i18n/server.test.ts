@@ -41,7 +41,7 @@ const LITERAL = '"((?:[^"\\\\]|\\\\[^])*)"';
 const MESSAGES = [
   `#\\[error\\(\\s*${LITERAL}`,
   `\\b(?:Invalid|Illegal|NotFound|TooLarge|Unavailable|Overloaded|Indeterminate|NamespaceIllegal|Refused|Rejected|NotAllowed|Unreadable|Err|add|fault)\\(\\s*(?:format!\\(\\s*)?${LITERAL}`,
-  `\\b(?:text|sentence)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
+  `\\b(?:text|sentence|Notice \\{\\s*message)(?: =|:) (?:format!\\(\\s*)?${LITERAL}`,
   `\\(-?[\\d_]+, ${LITERAL}\\)`,
 ].map(pattern => new RegExp(pattern, 'g'));
 
@@ -73,6 +73,8 @@ beforeAll(async () => {
 
 test('every message of the server that a page can show is translated', () => {
   expect(said.size).toBeGreaterThan(100);
+  // Fails if a rename in the server hides notices from the patterns.
+  expect([...said]).toContain('certificate {} in {} {}: {}');
   const isChinese = (text: string) => /\p{Script=Han}/u.test(text);
   expect([...said].filter(text => !isChinese(localizeMessage(text.replaceAll('{}', '7'))))).toEqual([]);
 });

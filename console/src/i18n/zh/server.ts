@@ -263,7 +263,7 @@ export const server: Record<string, string> = {
   'clients with certificates from this CA are rejected. Replace the expired CA certificate': '持有其证书的客户端会被拒绝。请换成后继的颁发机构',
   'certificate {} in {} {}: {}': '{2} 中的证书 {1} {3}：{4}',
   'certificate {} in {} has expired ({} UTC): {}': '{2} 中的证书 {1} 已于 {3} UTC 过期：{4}',
-  'the certificate {} in {} ends on {} UTC: {}': '{2} 中的证书 {1} 将于 {3} UTC 过期：{4}',
+  'certificate {} in {} expires on {} UTC: {}': '{2} 中的证书 {1} 将于 {3} UTC 过期：{4}',
   'node {}: {}': '节点 {1}：{2}',
   'has expired ({} UTC)': '已过期（{1} UTC）',
   'expires on {} UTC': '将于 {1} UTC 过期',
