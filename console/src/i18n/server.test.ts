@@ -87,7 +87,7 @@ test('every translation has a message, or is a part of one', () => {
   expect(Object.keys(server).filter(text => !parts(text).every(part => sources.includes(part.replace(/^[^a-z]+|[^a-z]+$/gi, ''))))).toEqual([]);
 });
 
-test('values stay, and those that are messages are translated too', () => {
+test('placeholder values are preserved, and nested messages are translated', () => {
   expect(localizeMessage("user 'ann' already bound to the role 'shop'!")).toBe('用户 ann 已拥有角色 shop');
   expect(localizeMessage('node 2: certificate CN=a in /a b.pem has expired (2026-01-02 03:04:05 UTC): renew the certificate; the new files are loaded without a restart')).toBe(
     '节点 2：/a b.pem 中的证书 CN=a 已于 2026-01-02 03:04:05 UTC 过期：请更新证书，新文件无需重启即可生效',
@@ -96,14 +96,14 @@ test('values stay, and those that are messages are translated too', () => {
   expect(localizeMessage('something new')).toBe('Something new');
 });
 
-test('syntax errors of the server are Chinese in all their parts', () => {
+test('server syntax errors are fully translated', () => {
   const told = (why: string) => localizeMessage(`no valid YAML, line 1, column 2: ${why}`).replace('YAML 语法错误，第 1 行第 2 列：', '');
   expect(told('expected a value, found the end of the content')).toBe('此处应为值，而不是文本结尾');
   expect(told('expected `,` or `]`, found a key')).toBe('此处应为 “,” 或 “]”，而不是键');
   expect(told('expected the end of the document, found a mapping')).toBe('文档已结束，但后面还有映射');
 });
 
-test('syntax errors that the browser finds are told in Chinese', () => {
+test('browser syntax errors are translated', () => {
   const texts: [string, string][] = [
     ['yaml', 'a: 1\na: 2'],
     ['yaml', 'a: b: c'],

@@ -10,17 +10,17 @@ const sources = readdirSync('src', { recursive: true, encoding: 'utf8' })
 
 const texts = new Set(sources.flatMap(keysIn));
 
-test('every text has a translation, and every translation a text', () => {
+test('every string has a translation, and no translation is unused', () => {
   const known = new Set(Object.keys(zh));
   expect([...texts].filter(text => !known.has(text))).toEqual([]);
   expect([...known].filter(text => !texts.has(text))).toEqual([]);
 });
 
-test('what has a word for one has a text for many', () => {
+test('every singular form has a plural form', () => {
   expect(Object.keys(en).filter(key => !texts.has(key.replace(/_one$/, '')))).toEqual([]);
 });
 
-test('translations name the same values', () => {
+test('translations use the same placeholders', () => {
   const values = (text: string) => [...text.matchAll(/{{(\w+)}}/g)].map(found => found[1]).sort();
   for (const [text, translated] of Object.entries(zh)) expect(values(translated), text).toEqual(values(text));
 });

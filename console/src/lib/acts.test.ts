@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import { ACTION_LABELS, actionLabelOf, notesOf, targetOf } from './acts';
 
-test('a row leads to what it is about', () => {
+test('an activity row links to its target', () => {
   expect(targetOf({ action: 'config.publish', target: 'prod:a:b:config/shop:x.yaml' })).toEqual({
     name: 'shop:x.yaml',
     more: '',
@@ -23,7 +23,7 @@ test('a row leads to what it is about', () => {
   expect(targetOf({ action: 'webhook.remove', target: 'Chat' })).toMatchObject({ name: 'Chat', path: '/webhooks' });
 });
 
-test('a row says what happened to an instance or a variant', () => {
+test('an activity row describes an instance or gray release event', () => {
   const of = (action: string, target: string) => {
     const notes = notesOf(targetOf({ action, target }), ms => new Date(ms).toISOString());
     return [actionLabelOf({ action, target }), ...notes.map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])))];
@@ -50,7 +50,7 @@ test('a row says what happened to an instance or a variant', () => {
   expect(of('user.password', 'li wei (logins stay valid)')).toEqual(['Password changed', 'existing sessions kept']);
 });
 
-test('settings are told in words, and never as they are stored', () => {
+test('settings are shown as descriptions, not raw values', () => {
   const of = (kind: string, target: string) => {
     const row = { action: 'switch.set', kind, target };
     const notes = notesOf(targetOf(row), String).map(([text, values]) => text.replace(/{{(\w+)}}/g, (_, name: string) => String(values![name])));
@@ -70,7 +70,7 @@ test('proposals lead to their page, whatever they change', () => {
   expect(of('prod:mcp-server:config/0f3a-1.0.0-mcp-server.json proposal 5 and 2 more')).toMatchObject({ name: 'MCP server', path: '/proposals/5' });
 });
 
-test('every action of the server has words', () => {
+test('every server action has a label', () => {
   const source = readFileSync('../crates/domain/src/kinds/audit_action.rs', 'utf8');
   const actions = [...source.matchAll(/"([a-z]+\.[a-z]+)"/g)].map(found => found[1]!);
   expect(actions.length).toBeGreaterThan(20);

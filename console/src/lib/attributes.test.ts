@@ -19,7 +19,7 @@ const config: Config = {
   encryptedDataKey: 'KEY',
 };
 
-test('a copy has all that is beside the text, also what this page does not know', () => {
+test('a copy keeps all attributes, including unknown ones', () => {
   expect(attributesOf({ ...config, later: 'x' } as Config)).toEqual({
     type: 'yaml',
     appName: 'shop',
@@ -32,7 +32,7 @@ test('a copy has all that is beside the text, also what this page does not know'
   expect(attributesOf(null)).toEqual({});
 });
 
-test('what an old row of the history does not have stays as it is', () => {
+test('attributes missing from an old history entry are unchanged', () => {
   const row = { attributes: { type: 'text', appName: '', encryptedDataKey: 'OLD' } } as unknown as HistoryRow;
   expect(historicalAttributes(row, config)).toEqual({ type: 'text', appName: '', encryptedDataKey: 'OLD', desc: 'about', configTags: '', copy: true });
 });

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { findSyntaxIssue, formatted } from './check';
 
-test('texts are checked by the rules of their type', () => {
+test('content is validated according to its type', () => {
   expect(findSyntaxIssue('json', '{"a": 1}')).toBeNull();
   expect(findSyntaxIssue('json', '{"a": }')).not.toBeNull();
   expect(findSyntaxIssue('yaml', 'a: 1\n---\nb: [1, 2]\n')).toBeNull();
@@ -19,13 +19,13 @@ test('JSON may have comments, and formatting does not drop them', () => {
   for (const wrong of ['[1] /*/', '[1/**/2]', '[1,]']) expect(findSyntaxIssue('json', wrong)).not.toBeNull();
 });
 
-test('a key that stands twice in a map is a mistake', () => {
+test('a duplicate key is an error', () => {
   expect(findSyntaxIssue('yaml', 'a:\n  b: 1\n  c: {d: 1}\n  b: 2\n')).toEqual({ message: 'Map keys must be unique: b', line: 4 });
   expect(findSyntaxIssue('yaml', 'a: 1\nlist:\n  - b: 1\n  - b: 2\n    b: 3\n')?.line).toBe(5);
   expect(findSyntaxIssue('yaml', 'a: {b: 1}\nc: {b: 1}\n---\na: 1\n')).toBeNull();
 });
 
-test('only what can be read is formatted', () => {
+test('only valid content is formatted', () => {
   expect(formatted('json', '{"a":1}')).toBe('{\n  "a": 1\n}\n');
   expect(formatted('yaml', '# why\na:   1')).toBe('# why\na: 1\n');
   expect(formatted('json', '{')).toBeNull();

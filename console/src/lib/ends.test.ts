@@ -7,12 +7,12 @@ test('an unchanged text stays as it is', () => {
   }
 });
 
-test('new lines end as most lines do', () => {
+test('new lines use the most common line ending', () => {
   expect(restoreLineEndings('a\r\nb', 'a\nnew\nb\n')).toBe('a\r\nnew\r\nb\r\n');
   expect(restoreLineEndings('', 'a\nb')).toBe('a\nb');
   expect(restoreLineEndings('one line', 'a\nb')).toBe('a\nb');
 });
 
-test('where the ends differ, unchanged lines keep theirs', () => {
+test('unchanged lines keep mixed line endings', () => {
   expect(restoreLineEndings('a\r\nb\nc\r\nd\r\ne\n', 'A\nb\nc\nnew\nd\ne\n')).toBe('A\r\nb\nc\r\nnew\r\nd\r\ne\n');
 });

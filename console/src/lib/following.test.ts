@@ -23,7 +23,7 @@ const status: Status = {
   lost: [],
 };
 
-test('what has moved is known once both sides were compared', () => {
+test('sync progress is known after both registries are compared', () => {
   expect(movedOf(status)).toEqual({ moved: 212, all: 240 });
   expect(movedOf({ ...status, lagMs: null })).toBeNull();
 });
@@ -32,7 +32,7 @@ test('removals of configs and instances count together', () => {
   expect(removalsOf(status)).toEqual({ waiting: 3, unconfirmed: 4 });
 });
 
-test('who still uses the other registry is listed by service', () => {
+test('remaining clients of the source registry are listed by service', () => {
   const [one, two, other] = ['10.0.0.1:80', '10.0.0.2:80', '10.0.0.3:80'].map((who, at) => ({ service: at < 2 ? 'shop' : 'cart', kind: 'instance', who }));
   expect(byService([one!, other!, two!])).toEqual([
     { service: 'shop', users: [one, two] },

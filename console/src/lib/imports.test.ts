@@ -15,7 +15,7 @@ const job: Job = {
   report: { dryRun: true, counts: { created: 0, changed: 0, equal: 0, kept: 0, refused: 0 }, brokenOff: 'no server answers at 10.0.0.1:8848' },
 };
 
-test('a source that gives nothing is a mistake in the form, one that stops midway is not', () => {
+test('an import that fails at the start is a form error, unlike one that fails midway', () => {
   expect(failureOf(job)).toMatch(/^no server/);
   expect(failureOf({ ...job, taken: 3 })).toBe('');
   expect(failureOf({ ...job, report: { ...job.report, brokenOff: null } })).toBe('');
@@ -28,7 +28,7 @@ test('progress is known if the source has announced its configs', () => {
   expect(percentOf({ ...job, configs: 21, configsExpected: 20 })).toBe(100);
 });
 
-test('complaints are grouped by kind, and a reason is given once', () => {
+test('import issues are grouped by kind, without duplicate reasons', () => {
   const rows = [{ what: 'role a of ann', why: 'no user' }, { what: 'config p/g/x', why: 'too large' }, { what: 'role b of bob', why: 'no user' }, { what: 'the history', why: 'not told' }];
   expect(byKind(rows)).toEqual([
     { kind: 'config', count: 1, reasons: [['too large', ['config p/g/x']]] },

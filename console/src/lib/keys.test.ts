@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { differingKeys, keysOf } from './keys';
 
-test('texts of all types become keys with values', () => {
+test('all config types are parsed into keys and values', () => {
   expect([...keysOf('yaml', 'a:\n  b: 1\n  c: [x, {d: y}]\n')!]).toEqual([['a.b', '1'], ['a.c[0]', 'x'], ['a.c[1].d', 'y']]);
   expect([...keysOf('json', '{"a": {"b": null}, "c": []}')!]).toEqual([['a.b', 'null'], ['c', '[]']]);
   expect([...keysOf('toml', 'a = 1\n[b]\nc = "x"')!]).toEqual([['a', '1'], ['b.c', 'x']]);
@@ -11,7 +11,7 @@ test('texts of all types become keys with values', () => {
   for (const [type, text] of [['yaml', 'a: [\n'], ['yaml', 'text'], ['json', '{'], ['text', 'a=1']] as const) expect(keysOf(type, text), text).toBeNull();
 });
 
-test('only keys with different values differ; a config that is missing says nothing', () => {
+test('key comparison reports different values and ignores missing configs', () => {
   const texts = ['a: 1\nb: 2\nc: 3', 'a: 1\nb: 3\nc: 3\nd: 4'].map(text => keysOf('yaml', text));
   expect(differingKeys([...texts, null])).toEqual(['b', 'd']);
   expect(differingKeys([null])).toEqual([]);

@@ -3,12 +3,12 @@ import { resolveConflicts, hasConflictMarkers, merge } from './merge';
 
 const names = { mine: 'yours', theirs: 'theirs' };
 
-test('changes of different lines go together', () => {
+test('changes to different lines are merged', () => {
   const merged = merge('a\nB\nc\nd\ne', 'a\nb\nc\nd\ne', 'a\nb\nc\nd\nE', names);
   expect(merged).toEqual({ text: 'a\nB\nc\nd\nE', conflicts: 0 });
 });
 
-test('changes of one line are both shown', () => {
+test('a conflict shows both changes', () => {
   const merged = merge('a\nmine\nc', 'a\nb\nc', 'a\ntheirs\nc', names);
   expect(merged.conflicts).toBe(1);
   expect(merged.text).toContain('<<<<<<< theirs\ntheirs\n=======\nmine\n>>>>>>> yours');
@@ -16,7 +16,7 @@ test('changes of one line are both shown', () => {
   expect(hasConflictMarkers('title\n===\n')).toBe(false);
 });
 
-test('changes of neighbouring lines go together', () => {
+test('changes to adjacent lines are merged', () => {
   const merged = merge('db:\n  host: mine\n  port: 1\n  user: a', 'db:\n  host: old\n  port: 1\n  user: a', 'db:\n  host: old\n  port: 2\n  user: a', names);
   expect(merged).toEqual({ text: 'db:\n  host: mine\n  port: 2\n  user: a', conflicts: 0 });
   // A line that both have changed stays a conflict.
@@ -25,7 +25,7 @@ test('changes of neighbouring lines go together', () => {
   expect([resolveConflicts(some.text, 'mine'), resolveConflicts(some.text, 'theirs')]).toEqual(['A\nb\nmine', 'A\nB\ntheirs']);
 });
 
-test('lines that were added or removed beside a change are left to choose', () => {
+test('insertions and deletions next to a change are conflicts', () => {
   expect(merge('a\nb2\nc\nd', 'a\nb\nd', 'a\nb\nD', names).conflicts).toBe(1);
   expect(merge('a\nd', 'a\nb\nd', 'a\nb\nD', names).conflicts).toBe(1);
 });
@@ -40,7 +40,7 @@ function changed(base: string[], name: string, random: () => number): string[] {
   });
 }
 
-test('no line is lost, and none comes twice', () => {
+test('a merge neither loses nor duplicates lines', () => {
   let seed = 1;
   const random = (): number => (seed = (seed * 48_271) % 2_147_483_647) / 2_147_483_647;
   let clean = 0;
@@ -60,7 +60,7 @@ test('no line is lost, and none comes twice', () => {
   expect(clean).toBeGreaterThan(50);
 });
 
-test('one of two texts is chosen at all marks at once', () => {
+test('all conflicts can be resolved with one side', () => {
   const { text } = merge('a\nmine\nc\nd\nlast', 'a\nb\nc\nd\ne', 'a\ntheirs\nc\nd\nend', names);
   expect(resolveConflicts(text, 'mine')).toBe('a\nmine\nc\nd\nlast');
   expect(resolveConflicts(text, 'theirs')).toBe('a\ntheirs\nc\nd\nend');

@@ -19,7 +19,7 @@ test('a narrow axis has fewer pins', () => {
   expect([Infinity, 368].map(widthPx => pins(every, undefined, 60 * MINUTE_MS, widthPx).length)).toEqual([20, 9]);
 });
 
-test('the oldest pin stands for the changes that were not asked for', () => {
+test('the oldest pin represents changes that were not fetched', () => {
   const [newest, oldest] = pins(at(50, 30), 0);
   expect([newest!.hasMore, oldest!.hasMore, oldest!.fromMs]).toEqual([false, true, 0]);
   expect([numbered(500, true), numbered(12, false)]).toEqual(['500+', '12']);

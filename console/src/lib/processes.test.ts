@@ -6,7 +6,7 @@ const connection = (id: string, labels: [string, string][]): Connected => ({
   client: { id, clientIp: '10.0.0.1', remote: `10.0.0.1:${id}`, version: 'Java:2', appName: '', namespace: '', labels, registeredMs: 0, heardMs: 0 },
 });
 
-test('labels are those that somebody has set', () => {
+test('only user-defined labels are listed', () => {
   const connections = [connection('1', [['module', 'naming'], ['env', 'blue']]), connection('2', [['module', 'config'], ['env', 'blue'], ['zone', 'a']])];
   expect(labelsOf({ ip: '10.0.0.1', application: '', sdk: 'Java:2', count: 1, begunMs: 0, connections })).toEqual(['env=blue', 'zone=a']);
 });

@@ -26,13 +26,13 @@ test('lists of different lengths keep their items', () => {
   expect(bring('a.yaml', 'hosts:\n  - a\n  - b\n  - c\nnew: 1\n', 'hosts: [p]\n', keys).text).toBe('hosts:\n  - p\nnew: 1\n');
 });
 
-test('without such a key, the text comes as it is', () => {
+test('content without environment-specific keys is promoted unchanged', () => {
   expect(bring('a.yaml', '# x\na: 2', '# y\na: 1')).toEqual({ text: '# x\na: 2', kept: [], copied: [] });
   expect(bring('a.txt', 'new', 'old').text).toBe('new');
   expect(bring('a.yaml', 'db.url: test', null)).toEqual({ text: 'db.url: test', kept: [], copied: ['db.url'] });
 });
 
-test('where a value cannot be kept, there is no text', () => {
+test('promotion returns no content if a value cannot be preserved', () => {
   const cases = [['a.yaml', 'db: [', 'db.url: prod'], ['a.yaml', 'db: off', 'db:\n  url: prod'], ['a.xml', '<db><url>test</url></db>', '<db><url>prod</url></db>']] as const;
   for (const [dataId, source, target] of cases) expect(bring(dataId, source, target), source).toEqual({ text: null, kept: ['db.url'], copied: [] });
 });

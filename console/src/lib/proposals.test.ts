@@ -11,7 +11,7 @@ const proposal = (changes: Partial<Proposal>): Proposal => ({
   ...changes,
 });
 
-test('a proposal waits for whoever can do the next step', () => {
+test('a proposal needs attention from users who can take the next step', () => {
   const waits = (changes: Partial<Proposal>): string[] => ['ann', 'bob'].filter(user => waitsFor(proposal(changes), user));
   expect(waits({})).toEqual(['bob']);
   expect(waits({ approvals: ['bob'], needed: 2 })).toEqual([]);
@@ -31,7 +31,7 @@ test('a rejection waits for its author until it is read or old', () => {
   expect(waitingFor(rejected, 'ann', [], 15 * 86_400_000)).toEqual([]);
 });
 
-test('an outdated text is made anew with what others have published', () => {
+test('an outdated proposal is rebased on the published version', () => {
   const text: ProposedText = { content: 'a\nB\nc\n', type: 'text', live: 'a\r\nb\r\nc\r\nd\r\n', liveMd5: '5', base: 'a\nb\nc\n', attributes: { desc: 'x' }, isOutdated: true };
   const names = { mine: 'proposed', theirs: 'published' };
   expect(rebasedContent(text, names)).toBe('a\nB\nc\nd\n');

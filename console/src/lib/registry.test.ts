@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { errorFieldOf, idsOf, rootCauseOf } from './registry';
 
-test('an error stands beside the field that has to be corrected', () => {
+test('an error is assigned to the invalid field', () => {
   for (const [said, about] of [
     ['htp://x is not a URL such as http://10.0.0.1:8848', 'address'],
     ['no server answers at 10.0.0.1:8848 (connection refused)', 'address'],
@@ -17,12 +17,12 @@ test('an error stands beside the field that has to be corrected', () => {
   }
 });
 
-test('people read the reason alone', () => {
+test('only the reason of an error is shown', () => {
   expect(rootCauseOf('remote registry: access denied: Code: 403, Message: login failed because of an incorrect username or password: log in again!.')).toBe('login failed because of an incorrect username or password: log in again!');
   expect(rootCauseOf('no server answers at nacos:8848 (no connection)')).toBe('no server answers at nacos:8848 (no connection)');
 });
 
-test('ids are separated by whatever people type', () => {
+test('ID lists accept common separators', () => {
   expect(idsOf(' prod, test  dev，')).toBe('prod,test,dev');
   expect(idsOf(' ')).toBe('');
 });

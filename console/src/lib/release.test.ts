@@ -18,7 +18,7 @@ test('a change keeps the attributes, and has only fields that the server knows',
   expect(stepOf(changeOf(name, config, null))).toEqual({ ...name, md5: 'aa' });
 });
 
-test('a trial is a new variant, and its inverse ends it', () => {
+test('a gray release creates a gray version, and its inverse stops it', () => {
   const beta = grayKeyFor('beta', '10.0.0.1');
   const grayRelease = asGray(changeOf(name, config, 'a: 2'), beta);
   expect(stepOf(grayRelease)).toMatchObject({ md5: '', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', content: 'a: 2' });
@@ -27,14 +27,14 @@ test('a trial is a new variant, and its inverse ends it', () => {
   expect(stepOf(changeOf(name, variant, null))).toEqual({ ...name, grayName: 'beta', md5: 'aa' });
 });
 
-test('a large release is cut by the number and by the size of its texts', () => {
+test('a large release is split by config count and content size', () => {
   const sizes = (count: number, content: string): number[] => inBatches(Array.from({ length: count }, () => ({ ...name, content }))).map(part => part.length);
   expect(sizes(2_001, 'a')).toEqual([1_000, 1_000, 1]);
   expect(sizes(3, 'a'.repeat(1_000_000))).toEqual([2, 1]);
   expect(sizes(2, 'a'.repeat(3_000_000))).toEqual([1, 1]);
 });
 
-test('a client on a variant does not have the text for everyone', () => {
+test('a client on a gray version does not count for the stable version', () => {
   const client = (ip: string, variant: string, isCurrent = true): Listener => ({ ip, variant, isCurrent, id: '', md5: '' });
   const found = { listening: 3, current: 2, onVariant: 1, clients: [client('c', '', false), client('a', 'beta'), client('b', '')], silent: [] };
   expect(deliveryStatusOf(found)).toEqual({ have: 1, all: 3, late: ['c'], apart: { count: 1, addresses: ['a'] } });
@@ -42,7 +42,7 @@ test('a client on a variant does not have the text for everyone', () => {
   expect(deliveryStatusOf({ ...found, listening: 5_000, current: 4_999, onVariant: 10 })).toMatchObject({ have: 4_989, all: 5_000 });
 });
 
-test('what the server adds to a reason is told from the words of the author', () => {
+test('server annotations are separated from the reason for a change', () => {
   expect(partsOfReason('more (a lot) (proposed by ann, bob, approved by eve); no valid YAML, line 1, column 4')).toMatchObject({
     words: 'more (a lot)',
     proposedBy: 'ann, bob',
@@ -53,19 +53,19 @@ test('what the server adds to a reason is told from the words of the author', ()
   expect(partsOfReason('emergency: down; undo: release 7')).toMatchObject({ words: 'down', isEmergency: true, undoes: '7' });
 });
 
-test('a message of the server becomes a sentence, and a name keeps its letters', () => {
+test('server messages use sentence case, and names keep their case', () => {
   expect(sentence('no valid YAML: expected `]`, found :')).toBe('No valid YAML: expected “]”, found “:”.');
   expect(sentence('shop/app.yaml: too large')).toBe('shop/app.yaml: too large.');
   expect(sentence('内容过大')).toBe('内容过大。');
 });
 
-test('a time ahead has its day, its zone and its distance', () => {
+test('a future time shows its date, time zone and relative time', () => {
   const [now, at] = [new Date(2026, 11, 26, 5, 30), new Date(2027, 0, 9, 5, 30).getTime()];
   expect(formatSchedule(at, 'en', now)).toMatch(/^Sat 9 Jan 2027, 05:30 \(UTC[-+:\d]*\), in 14 days$/);
   expect(formatSchedule(at, 'zh-CN', now)).toMatch(/^2027年1月9日 周六 05:30（UTC[-+:\d]*，14天后）$/);
 });
 
-test('stored forms get lines, and lose nothing', () => {
+test('stored documents are pretty-printed without data loss', () => {
   expect(indented('{"a":[9223372036854775807,{}],"b":"x,{\\"y"}')).toBe('{\n  "a": [\n    9223372036854775807,\n    {}\n  ],\n  "b": "x,{\\"y"\n}');
   expect(indented('{ no JSON')).toBe('{ no JSON');
 });

@@ -18,13 +18,13 @@ test('a reader may write nothing, and sees its namespaces only', () => {
   expect([rights.any('w', 'config'), rights.any('w', 'naming'), rights.all('w', 'config', 'test')]).toEqual([false, false, false]);
 });
 
-test('who may write one group of configs can create one there, but not import a file', () => {
+test('write access to one group allows creating configs, but not importing a file', () => {
   const rights = new Rights({ permissions: [{ resource: 'prod:pay:config/*', action: 'rw' }] });
   expect([rights.any('w', 'config', 'prod'), rights.any('w', 'naming', 'prod'), rights.all('w', 'config', 'prod')]).toEqual([true, false, false]);
   expect([rights.one('w', 'config', 'prod', 'pay', 'a'), rights.one('w', 'config', 'prod', 'orders', 'a')]).toEqual([true, false]);
 });
 
-test('who needs no permissions may do everything', () => {
+test('a user exempt from permission checks has full access', () => {
   const rights = new Rights({});
   expect([rights.any('w', 'config'), rights.all('w', 'naming', 'prod'), rights.one('w', 'config', 'prod', 'g', 'a')]).toEqual([true, true, true]);
 });

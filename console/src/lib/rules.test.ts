@@ -3,7 +3,7 @@ import { AI_RULE_GROUPS, linesOf, relaxesRules, rulesOf } from './rules';
 
 const rule = (groupName: string, approvals: number, dataId = '') => ({ groupName, dataId, approvals });
 
-test('the rules of the AI groups are one line, and no rule is lost on the way back', () => {
+test('AI group rules collapse into one row and survive a round trip', () => {
   const whole = [rule('', 2), rule('shop', 1, '*.yaml'), ...AI_RULE_GROUPS.map(group => rule(group, 1))];
   expect(linesOf(whole).map(one => !!one.isAi)).toEqual([false, false, true]);
   for (const rules of [whole, whole.slice(0, -1), [...whole.slice(0, -1), rule('skill', 3)]]) expect(rulesOf(linesOf(rules))).toEqual(rules);

@@ -95,14 +95,14 @@ describe.each(Object.entries(TEXTS))('%s', (type, texts) => {
   test.each(texts)('%j', text => expect(masked(bare(text), type)).toBe(wanted(text)));
 });
 
-test('keys are known in every style', () => {
+test('secret keys are detected in every naming style', () => {
   const secret = 'password DB_PASSWORD dbPassword db-passwd redis.pwd clientSecret secretKey SECRET_KEY accessKeyId APIKey apikey x-api-key private_key key-store-password password2 password_old refreshToken credentials db.pass 密码 数据库密码 appSecret secrets.mail oss.sk oss.ak Cookie';
   const harmless = 'token.ttl tokenTimeout password.min-length secret-name token-uri passwordless bypass pass-through secretary key primaryKey public-key keys cache.key-prefix max_tokens maxTokens auth.type author task disk break cookie.name token-service.instances 密码有效期';
   expect(secret.split(' ').filter(key => !isSecretKey(key))).toEqual([]);
   expect(harmless.split(' ').filter(isSecretKey)).toEqual([]);
 });
 
-test('a value is covered by its key or by its form', () => {
+test('a value is masked based on its key or format', () => {
   expect([maskedValue('a.password', 'x'), maskedValue('url', 'redis://:x@cache'), maskedValue('pool', '10')]).toEqual([MASK, `redis://:${MASK}@cache`, '10']);
 });
 
@@ -118,7 +118,7 @@ test.each([
   ['xml', '<password>\n«x»\n</password>\n<pool>1</pool>'],
 ])('a search hit shows no password of several lines: %s %j', (type, text) => expect(found(bare(text), type)).toEqual(wanted(text).split('\n').map(line => line.trim())));
 
-test('a part of a line is covered by its place, and a line without its text as a whole', () => {
+test('a line fragment is masked by position, and a line without context entirely', () => {
   const content = '密\n{"password":"abcdef","pool":1,"token":"ghijkl"}';
   const line = { number: 2, text: 'def","pool":1,"token":"ghi' };
   expect(maskedLine({ line, content, type: 'json' })).toBe(`${MASK}","pool":1,"token":"${MASK}`);
@@ -196,7 +196,7 @@ test.each(WRITERS)('no password survives in %s, and every other value does', (_,
   }
 });
 
-test('a covered text is the same document, but for its passwords', { timeout: 60_000 }, () => {
+test('masking changes only the passwords in a document', { timeout: 60_000 }, () => {
   const readers: Record<string, (text: string) => unknown> = { yaml: parseYaml, json: JSON.parse, toml: parseToml };
   for (const [name, type, write] of WRITERS.filter(([name, type]) => type in readers && !/within|braces/.test(name))) {
     for (const seed of SEEDS.slice(0, 100)) {
@@ -209,7 +209,7 @@ test('a covered text is the same document, but for its passwords', { timeout: 60
 
 const PIECES = ['password', 'secrets', 'key', 'name', 'value', ':', ': ', '=', '"', "'", '"""', '\\', '\n', '\r\n', '  ', '- ', '[', ']', '{', '}', '<', '>', '</', '|', '&a ', '*a', '://', '@', '#', ',', 'x', '<![CDATA[', '${'];
 
-test('any text has spans that lie within it, in order', () => {
+test('masked spans are ordered and within bounds', () => {
   for (const seed of SEEDS) {
     const { below, pick } = chance(seed);
     for (const type of Object.keys(TEXTS)) {
@@ -220,7 +220,7 @@ test('any text has spans that lie within it, in order', () => {
   }
 });
 
-test('the time grows with the length, also for texts that are made to be slow', { timeout: 120_000 }, () => {
+test('masking time scales with length, even for pathological input', { timeout: 120_000 }, () => {
   const cost = (text: string, type: string): number => {
     const before = process.cpuUsage();
     secretsIn(text, type);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { best, isLikeAddress, parseQuery } from './wanted';
 
-test('a word for an action is no part of what is searched', () => {
+test('action keywords are removed from the search query', () => {
   expect(parseQuery('roll back gateway.yaml')).toEqual({ verb: 'back', text: 'gateway.yaml' });
   expect(parseQuery('回滚gateway')).toEqual({ verb: 'back', text: 'gateway' });
   expect(parseQuery(' take out 10.20.0.19 ')).toEqual({ verb: 'out', text: '10.20.0.19' });
@@ -9,12 +9,12 @@ test('a word for an action is no part of what is searched', () => {
   expect(parseQuery('undo ')).toEqual({ verb: 'back', text: '' });
 });
 
-test('the same name comes first, then those that begin so', () => {
+test('exact matches rank before prefix matches', () => {
   const names = ['a-gateway', 'gateway-main.yaml', 'gateway.yaml', 'gateway'];
   expect(best(names, name => name, 'Gateway')).toEqual(['gateway', 'gateway.yaml', 'gateway-main.yaml', 'a-gateway']);
 });
 
-test('addresses are told apart from names', () => {
+test('addresses are distinguished from names', () => {
   expect(['10.20', '10.20.0.19:80', '10.', 'fe80::1'].every(isLikeAddress)).toBe(true);
   expect(['10', 'shop', '2.8.1-beta', 'a'].some(isLikeAddress)).toBe(false);
 });

@@ -13,7 +13,7 @@ const listed = async (what, ...fields) => {
 
 const canLogIn = async (username, password) => (await at.server.call('POST', '/v3/auth/user/login', { username, password }, { 'X-Rnacos-Console': '1' })).status === 200;
 
-test('rights are given, looked at, and obeyed', async () => {
+test('permissions are granted, displayed and enforced', async () => {
   await at.server.publish('both.yaml', 'a: 1', { groupName: 'g', type: 'yaml' });
   await at.server.publish('shop.yaml', 'a: 1');
   const { page, wrong } = await visit(at, 'access');
@@ -127,7 +127,7 @@ test('people change their own password, and stay logged in', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a token is made, works, and is ended', async () => {
+test('a token is created, used and revoked', async () => {
   const { page, wrong } = await visit(at, 'access/tokens');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New token' }).click();
@@ -152,7 +152,7 @@ test('a token is made, works, and is ended', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('logins are required of applications, and no longer', async () => {
+test('client authentication is enabled and disabled', async () => {
   await at.server.publish('open.txt', 'hello');
   assert.equal(await at.server.read('open.txt'), 'hello');
   const { page, wrong } = await visit(at, 'access/refused');
@@ -175,7 +175,7 @@ test('logins are required of applications, and no longer', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a role for several users: each of them is told', async () => {
+test('assigning a role to several users reports each result', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'carol', password: PASSWORD });
   const { page, wrong } = await visit(at, 'access/roles');
   await page.getByRole('button', { name: 'Assign a role' }).click();

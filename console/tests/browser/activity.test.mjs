@@ -7,7 +7,7 @@ import { looksRight } from './sight.mjs';
 
 const at = setUp();
 
-releasing('a change is found by its pin, and taken back', async () => {
+releasing('a change is found by its pin and reverted', async () => {
   await at.server.publish('shop.yaml', 'size: 10', { type: 'yaml' });
   await at.server.publish('shop.yaml', 'size: 20', { type: 'yaml', changeMessage: 'For the sale' });
   const { page, wrong } = await visit(at, '');
@@ -38,7 +38,7 @@ releasing('a change is found by its pin, and taken back', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('last night, on a phone, about one config', async () => {
+test('Activity is filtered by last night and one config on a phone', async () => {
   const { page, wrong } = await visit(at, 'activity?range=night&part=shop', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
   await page.getByRole('radio', { name: 'Last night' }).waitFor();
   await page.getByText('Last hour', { exact: true }).first().click();
@@ -51,7 +51,7 @@ test('last night, on a phone, about one config', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('Activity shows what a change was, and only the time that is asked for', async () => {
+test('Activity shows change details within the selected time range', async () => {
   for (const size of [10, 20]) await at.server.publish('changed.yaml', `size: ${size}\n`, { type: 'yaml' });
   const { page, wrong } = await visit(at, 'activity?part=changed.yaml');
   const rows = page.getByRole('rowheader', { name: /changed\.yaml/ });
@@ -129,7 +129,7 @@ async function asUser(username, permissions, ...roles) {
   return { ...opened, accessToken };
 }
 
-test('everybody has Activity, with what they may read; emergencies and settings are told as such', async () => {
+test('Activity respects read permissions and labels emergencies and settings changes', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'prod', namespaceName: 'Production' });
   await at.server.publish('pay.yaml', 'password: first-secret\nsize: 1', { namespaceId: 'prod', type: 'yaml' });
   await at.server.publish('closed.yaml', 'a: 1');
@@ -200,7 +200,7 @@ test('a release of an MCP server is one row, and the palette finds it instead of
   assert.deepEqual(wrong, []);
 });
 
-test('older events are on further pages, each once', async () => {
+test('older events are paginated without duplicates', async () => {
   await Promise.all(Array.from({ length: 130 }, (_, number) => at.server.publish(`many-${number}`, 'x')));
   const { page, wrong } = await visit(at, 'activity?part=many-');
   const names = async count => {

@@ -77,7 +77,7 @@ function zipOf(files) {
   return { name: 'skill.zip', mimeType: 'application/zip', buffer: Buffer.concat([body, directory, end]) };
 }
 
-releasing('a prompt is corrected like a config, and the change can be taken back', async () => {
+releasing('a prompt is edited like a config, and the change can be reverted', async () => {
   const variables = JSON.stringify([{ name: 'language', defaultValue: 'English', description: 'Of the answer' }]);
   await putPrompt('summary', '1.0.0', 'Summarize in {{language}}', { variables, description: 'Short texts', bizTags: 'news' });
   const { page, wrong } = await visit(at, 'ai/prompts?namespaceId=public&name=summ');
@@ -110,7 +110,7 @@ releasing('a prompt is corrected like a config, and the change can be taken back
   assert.deepEqual(wrong, []);
 });
 
-test('a version that somebody else publishes meanwhile is put together with the draft', async () => {
+test('a concurrently published version is merged into the draft', async () => {
   await putPrompt('greeting', '1.0.0', 'Hello\nand\nbye');
   const { page, wrong } = await visit(at, 'ai/prompts/public/greeting');
   await typeAtEnd(page, 'greeting', '!');
@@ -133,7 +133,7 @@ test('a version that somebody else publishes meanwhile is put together with the 
   assert.deepEqual(wrong, []);
 });
 
-releasing('a new prompt gets any name, and a deleted one comes back', async () => {
+releasing('a new prompt accepts any name, and a deleted prompt is restored', async () => {
   const name = '客服/<b>50%';
   const { page, wrong } = await visit(at, 'ai/prompts');
   await button(page, 'New prompt').click();
@@ -196,7 +196,7 @@ test('a change of the tags alone adds no version, and keeps a description that s
   assert.deepEqual(wrong, []);
 });
 
-test('a draft on the server is told, and does not stand in the way', async () => {
+test('a server-side draft is shown and does not block publishing', async () => {
   await putPrompt('advice', '1.0.0', 'Old');
   await at.server.ask('POST', `${AI}/prompt/draft`, { promptKey: 'advice', template: 'Unfinished' });
   const { page, wrong } = await visit(at, 'ai/prompts/public/advice');
@@ -305,7 +305,7 @@ releasing('a skill shows its scripts, and an upload shows which files change bef
   assert.deepEqual(wrong, []);
 });
 
-test('a new skill keeps the version in its files, is switched off and on, and comes back after a deletion', async () => {
+test('a new skill keeps its declared version, and is disabled, enabled, deleted and restored', async () => {
   const stored = () => at.server.ask('GET', `${AI}/skills`, { skillName: 'fresh' });
   const { page, wrong } = await visit(at, 'ai/skills');
   await button(page, 'Upload a skill').click();

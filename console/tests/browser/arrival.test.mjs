@@ -35,7 +35,7 @@ function application(localAddress, dataId) {
   return { read: () => ask('GET', `/nacos/v1/cs/configs?dataId=${dataId}&group=${GROUP}`), end: () => (open = false) };
 }
 
-releasing('a new text goes to one client, then to everybody', async () => {
+releasing('a new version is released to one client, then to all clients', async () => {
   await at.server.publish('shop.yaml', 'size: 10', { type: 'yaml' });
   const all = ['127.0.0.11', '127.0.0.12', '127.0.0.13'].map(address => application(address, 'shop.yaml'));
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'shop.yaml' };
@@ -91,7 +91,7 @@ releasing('a new text goes to one client, then to everybody', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('a fix during a trial does not count the client of the trial, and is kept when everybody gets the text', async () => {
+releasing('a fix during a gray release excludes the gray client, and is kept on release to all clients', async () => {
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'fixed.yaml' };
   await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: old', { type: 'yaml' });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, type: 'yaml', content: 'pool: 2\nname: shop\nhost: old', grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.21', grayPriority: 1 });
@@ -118,7 +118,7 @@ releasing('a fix during a trial does not count the client of the trial, and is k
   assert.deepEqual([...wrong, ...trying.wrong], []);
 });
 
-test('giving a variant to everybody begins from what is published now, and its undo tells who gets which text', async () => {
+test('releasing to all clients starts from the current version, and its undo shows which clients get which version', async () => {
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'stale.yaml' };
   await at.server.publish(name.dataId, 'pool: 1\nname: shop\nhost: old', { type: 'yaml' });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, type: 'yaml', content: 'pool: 2\nname: shop\nhost: old', grayName: 'beta', grayType: 'beta', grayRuleExp: '127.0.0.41', grayPriority: 1 });
@@ -142,7 +142,7 @@ test('giving a variant to everybody begins from what is published now, and its u
   assert.deepEqual(wrong, []);
 });
 
-releasing('a roll-back can be tried on one client', async () => {
+releasing('a rollback can start as a gray release to one client', async () => {
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'careful.yaml' };
   for (const size of [1, 2]) await at.server.publish(name.dataId, `size: ${size}`, { type: 'yaml' });
   const all = ['127.0.0.31', '127.0.0.32'].map(address => application(address, name.dataId));
@@ -156,7 +156,7 @@ releasing('a roll-back can be tried on one client', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('clients that share their only address are offered no trial', async () => {
+test('no gray release is offered if all clients share one address', async () => {
   await at.server.publish('shared.yaml', 'size: 10');
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'shared.yaml' };
   const all = ['127.0.0.15', '127.0.0.15'].map(address => application(address, name.dataId));
@@ -169,7 +169,7 @@ test('clients that share their only address are offered no trial', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('a variant for an address without a client reaches nobody', async () => {
+releasing('a gray release to an unused address reaches no client', async () => {
   await at.server.publish('nobody.yaml', 'size: 10');
   const name = { namespaceId: 'public', groupName: GROUP, dataId: 'nobody.yaml' };
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...name, content: 'size: 20', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.1', grayPriority: 1 });
@@ -189,7 +189,7 @@ releasing('a variant for an address without a client reaches nobody', async () =
   assert.deepEqual(wrong, []);
 });
 
-test('late clients are named with the reason, and notified again', async () => {
+test('outdated clients are listed with the reason and notified again', async () => {
   const { page, wrong } = await visit(at, 'settings', { viewport: { width: 400, height: 800 }, colorScheme: 'dark' });
   const client = (ip, more) => ({ ip, id: `1_${ip}_4`, md5: 'a', variant: '', isCurrent: true, agent: 'Nacos-Java-Client:v2.5.1', app: 'order', heardMs: Date.now(), ...more });
   const clients = [client('10.0.0.1', { isCurrent: false, heardMs: Date.now() - 60_000 }), client('10.0.0.2', { isCurrent: false }), client('10.0.0.3')];

@@ -21,7 +21,7 @@ const NEIGHBOURS = {
   silent: [],
 };
 
-test('callers, the service, and what it calls stand side by side', async () => {
+test('a service is shown between its callers and dependencies', async () => {
   await at.server.publish('bank-urls.yaml', 'url: a', { type: 'yaml' });
   await at.server.publish('bank-urls.yaml', 'url: b', { type: 'yaml', changeMessage: 'New certificate' });
   await at.server.register('payment', '10.9.0.1', { healthy: false });
@@ -60,7 +60,7 @@ test('callers, the service, and what it calls stand side by side', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the changes of a service stand with it', async () => {
+test('a service page lists its changes', async () => {
   await at.server.ask('POST', '/v3/admin/ns/service', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', serviceName: 'kept' });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/kept/changes');
   await page.getByText('Service created').filter({ visible: true }).waitFor();

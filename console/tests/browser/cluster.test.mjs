@@ -15,7 +15,7 @@ const lead = async id => {
   await until(`node ${id} leads`, async () => (await leader()) === id);
 };
 
-test('the lead is handed over', async () => {
+test('leadership is transferred', async () => {
   await lead(1);
   const { page, wrong } = await visit(at, 'cluster');
   await allAnswer(page);
@@ -41,7 +41,7 @@ test('the lead is handed over', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('another node dies: the page says so, and goes on while most nodes live', async () => {
+test('a peer failure is reported, and the console works while a quorum remains', async () => {
   const dead = at.nodes[2];
   await lead(3);
   // A service fails too. The latest change is of a config that belongs to another service.
@@ -99,7 +99,7 @@ test('another node dies: the page says so, and goes on while most nodes live', a
   assert.deepEqual(wrong, []);
 });
 
-test('most nodes die: the page says that it cannot publish, keeps the text, and publishes it later', async () => {
+test('quorum loss blocks publishing, and the draft is published after recovery', async () => {
   await at.server.publish('majority.txt', 'before');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/majority.txt');
   await page.getByLabel('Content of majority.txt').click();
@@ -123,7 +123,7 @@ test('most nodes die: the page says that it cannot publish, keeps the text, and 
   assert.deepEqual([...wrong, ...overview.wrong], []);
 });
 
-test('the node of the page dies and comes back: the page tells it, keeps what was typed, and goes on', async () => {
+test('a restart of the serving node is reported, and input is preserved', async () => {
   await at.server.publish('own.txt', 'before');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/own.txt');
   const other = await visit(at, 'namespaces');

@@ -71,7 +71,7 @@ releasing('description, tags and type are published, and shown in the details', 
   assert.deepEqual(wrong, []);
 });
 
-releasing('of two people who change one config none loses anything', async () => {
+releasing('concurrent edits of a config lose no changes', async () => {
   const lines = Array.from({ length: 9 }, (_, at) => `line${at}: 0`).join('\n');
   const publish = content => at.server.publish('both.yaml', content, { type: 'yaml' });
   await publish(lines);
@@ -93,7 +93,7 @@ releasing('of two people who change one config none loses anything', async () =>
   assert.deepEqual(wrong, []);
 });
 
-test('a publish whose answer is lost is no change of somebody else', async () => {
+test('a publish with a lost response is not reported as a conflict', async () => {
   await at.server.publish('lost.txt', 'before');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/lost.txt');
   await page.getByLabel('Content of lost.txt').click();
@@ -115,7 +115,7 @@ test('a publish whose answer is lost is no change of somebody else', async () =>
   assert.deepEqual(wrong, []);
 });
 
-releasing('some clients get another text', async () => {
+releasing('a gray release serves different content to selected clients', async () => {
   await at.server.publish('both.yaml', 'line0: 0', { type: 'yaml' });
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/both.yaml');
   await page.getByRole('button', { name: 'New gray release' }).click();
@@ -227,7 +227,7 @@ releasing('many configs are exported, imported with each policy, copied and dele
   assert.deepEqual(wrong, []);
 });
 
-releasing('a selection goes over all pages of one search, and another search begins anew', async () => {
+releasing('a selection spans all result pages and resets on a new search', async () => {
   for (let number = 10; number < 65; number += 1) await at.server.publish(`seen-${number}`, `seen ${number}`);
   await at.server.publish('unseen', 'stays');
   const { page, wrong } = await visit(at, 'configs?name=seen-');
@@ -264,7 +264,7 @@ releasing('a restored config has its type, application, tags and description aga
   assert.deepEqual(wrong, []);
 });
 
-releasing('a second variant for addresses adds to the first, which is then given to everybody', async () => {
+releasing('a second gray release by IP address extends the first, which is then released to all clients', async () => {
   await at.server.publish('gray.txt', 'old');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/gray.txt');
   const add = async (address, button) => {

@@ -5,7 +5,7 @@ import { PASSWORD, isAccessible, login, openPage, setUp, shoot, until } from './
 
 const at = setUp({ administrator: false });
 
-test('the first administrator is made with the code of the log, then everything is there', async () => {
+test('the first administrator is created with the setup code from the log', async () => {
   const { page, wrong } = await openPage(at.browser, at.server.address);
   await page.goto(`${at.server.address}/nacos/`);
   const [, code] = await until('the log has a set-up code', () => /setupCode=(\w+)/.exec(at.server.said()));
@@ -36,7 +36,7 @@ test('the first administrator is made with the code of the log, then everything 
   assert.deepEqual(wrong, []);
 });
 
-test('the page is served below any prefix, and to no frame', async () => {
+test('the console is served under any path prefix and cannot be framed', async () => {
   for (const path of ['/', '/nacos', '/nacos/', '/rnacos/', '/index.html']) {
     const response = await fetch(`${at.server.address}${path}`);
     assert.equal(response.status, 200, path);

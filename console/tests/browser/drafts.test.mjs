@@ -5,7 +5,7 @@ import { PASSWORD, configPage, go, login, openPage, published as publish, releas
 
 const at = setUp();
 
-releasing('a text with CRLF opens without a draft, and keeps its line ends', async () => {
+releasing('CRLF content opens without a draft and keeps its line endings', async () => {
   await at.server.publish('crlf.txt', 'one\r\ntwo\r\n');
   const { page, wrong } = await visit(at, configPage('crlf.txt'));
   const discard = page.getByRole('button', { name: 'Discard draft' });
@@ -24,7 +24,7 @@ releasing('a text with CRLF opens without a draft, and keeps its line ends', asy
   assert.deepEqual(wrong, []);
 });
 
-test('a draft of a large text is kept, and leaves nothing behind', async () => {
+test('a large draft is saved and later fully cleaned up', async () => {
   const name = 'large.txt';
   const text = 'a line of a large text\n'.repeat(40_000);
   await at.server.publish(name, text);
@@ -77,7 +77,7 @@ test('a draft is shown only to the user who has written it', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('each tab has its own draft, and a new tab goes on with the newest', async () => {
+test('each tab has its own draft, and a new tab restores the latest', async () => {
   const name = 'tabs.txt';
   await at.server.publish(name, 'text');
   const { page: first, context, wrong } = await visit(at, configPage(name));

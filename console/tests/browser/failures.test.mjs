@@ -17,7 +17,7 @@ const WAYS = {
 };
 
 for (const [way, { answer, told }] of Object.entries(WAYS)) {
-  test(`every page tells ${way}, and loads when it is asked again`, async () => {
+  test(`every page reports ${way}, and loads on retry`, async () => {
     await at.server.publish('some.txt', 'some');
     await at.server.register('some', '10.0.0.1');
     const left = [...PAGES];
@@ -46,7 +46,7 @@ for (const [way, { answer, told }] of Object.entries(WAYS)) {
   });
 }
 
-test('a write that fails is told, and done when it is tried again', async () => {
+test('a failed write is reported and succeeds on retry', async () => {
   await at.server.publish('some.txt', 'some');
   const { page, context, wrong } = await visit(at, 'configs');
   const { answer } = WAYS['an error of the server'];

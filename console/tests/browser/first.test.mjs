@@ -10,7 +10,7 @@ const PHONE = { viewport: { width: 400, height: 800 } };
 
 const read = (name, place) => at.server.read(name, 'DEFAULT_GROUP', place);
 
-test('a service with failing instances is no good news, and what was taken out is listed in one place', async () => {
+test('failing instances are reported as a problem, and offline instances are listed together', async () => {
   for (const [ip, healthy] of [['10.3.0.1', true], ['10.3.0.2', true], ['10.3.0.3', false]]) await at.server.register('pay', ip, { healthy });
   await at.server.register('pay', '10.3.0.4', { enabled: false });
   const { page, wrong } = await visit(at, '');
@@ -31,7 +31,7 @@ test('a service with failing instances is no good news, and what was taken out i
   assert.deepEqual(wrong, []);
 });
 
-test('an instance that nobody checks is not called healthy', async () => {
+test('an instance without a health check is not shown as healthy', async () => {
   await at.server.register('unchecked', '10.3.1.1');
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/unchecked');
   await page.getByText('No health check').waitFor();
@@ -42,7 +42,7 @@ test('an instance that nobody checks is not called healthy', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the audit says what happened to instances and variants', async () => {
+test('the audit log describes instance and gray release events', async () => {
   await at.server.register('told', '10.3.2.1');
   await at.server.publish('told.txt', 'text');
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/told');
@@ -65,7 +65,7 @@ test('the audit says what happened to instances and variants', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the period of the audit is entered with 24 hours', async () => {
+test('the audit time range uses 24-hour input', async () => {
   const { page, wrong } = await visit(at, 'activity');
   await page.getByRole('button', { name: 'Custom range…' }).click();
   await page.getByLabel('Since', { exact: true }).fill('2026-01-31');
@@ -79,7 +79,7 @@ test('the period of the audit is entered with 24 hours', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a namespace in use names what is in it before it is deleted', async () => {
+test('deleting a non-empty namespace lists its contents first', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'live', namespaceName: 'Live' });
   for (const ip of ['10.3.3.1', '10.3.3.2']) await at.server.register('checkout', ip, { namespaceId: 'live' });
   await at.server.publish('checkout.yaml', 'a: 1', { namespaceId: 'live' });
@@ -100,7 +100,7 @@ test('a namespace in use names what is in it before it is deleted', async () => 
   assert.deepEqual(wrong, []);
 });
 
-releasing('a variant is for addresses that exist, and what everybody gets can be taken back', async () => {
+releasing('a gray release validates IP addresses, reports a restored draft, and can be reverted after a full release', async () => {
   await at.server.publish('wide.txt', 'old');
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/wide.txt');
   const dialog = page.getByRole('dialog');
@@ -140,7 +140,7 @@ releasing('a variant is for addresses that exist, and what everybody gets can be
   assert.deepEqual(wrong, []);
 });
 
-releasing('what a comparison has published can be taken back', async () => {
+releasing('a promotion can be reverted', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'stage', namespaceName: 'Stage' });
   for (const name of ['rate', 'fresh']) await at.server.publish(name, `${name}: 20`, { groupName: 'release' });
   await at.server.publish('rate', 'rate: 10', { groupName: 'release', namespaceId: 'stage', desc: 'of the stage' });
@@ -164,7 +164,7 @@ releasing('what a comparison has published can be taken back', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a file that cannot be imported is told in plain words, and a finished import only closes', async () => {
+test('an invalid import file shows a clear error, and a finished import can only be closed', async () => {
   const { page, wrong } = await visit(at, 'configs');
   await page.getByRole('button', { name: 'Import…' }).click();
   const dialog = page.getByRole('dialog');
@@ -174,7 +174,7 @@ test('a file that cannot be imported is told in plain words, and a finished impo
   assert.deepEqual(wrong, []);
 });
 
-test('who may only read is offered nothing else, and sees only the own namespaces', async () => {
+test('a read-only user sees no write actions and only permitted namespaces', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'team', namespaceName: 'Team' });
   await at.server.publish('team.yaml', 'a: 1', { namespaceId: 'team' });
   await at.server.register('teamwork', '10.3.4.1', { namespaceId: 'team' });
@@ -206,7 +206,7 @@ test('who may only read is offered nothing else, and sees only the own namespace
   assert.deepEqual(wrong, []);
 });
 
-test('a phone leads to deleted configs, and its menu closes for good', async () => {
+test('deleted configs are reachable on a phone, and the menu stays closed', async () => {
   const { page, wrong } = await visit(at, 'configs', PHONE);
   await page.getByRole('button', { name: 'More' }).click();
   const dialog = page.getByRole('dialog');
@@ -221,7 +221,7 @@ test('a phone leads to deleted configs, and its menu closes for good', async () 
   assert.deepEqual(wrong, []);
 });
 
-test('the key for a search works after a box was ticked', async () => {
+test('the search shortcut works after a checkbox is selected', async () => {
   const { page, wrong } = await visit(at, 'services', DESK);
   await page.getByLabel('Only with instances').click();
   await page.keyboard.press('/');
@@ -229,7 +229,7 @@ test('the key for a search works after a box was ticked', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('lines that are left out of a difference are marked with signs that every font has', async () => {
+test('collapsed diff lines are marked with characters available in every font', async () => {
   const lines = Array.from({ length: 40 }, (_, number) => `line ${number}`);
   for (const last of ['a', 'b']) await at.server.publish('folded.txt', [...lines, last].join('\n'));
   const { page, wrong } = await visit(at, 'config/public/DEFAULT_GROUP/folded.txt/history');

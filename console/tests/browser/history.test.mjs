@@ -23,7 +23,7 @@ const rollBack = async (page, options) => {
   if (await release(page, /^Roll back to /, options)) await page.getByText('Published to public.').waitFor();
 };
 
-releasing('a version shows the text that was published with its message, and is published again', async () => {
+releasing('a version shows its content and reason, and can be republished', async () => {
   await publish('sizes.yaml', 1, 2, 3, 4);
   const { page, wrong } = await visit(at, path('sizes.yaml'));
   // At first the newest change is shown.
@@ -55,7 +55,7 @@ releasing('a version shows the text that was published with its message, and is 
   assert.deepEqual(wrong, []);
 });
 
-releasing('a text that is published again names the earlier version', async () => {
+releasing('republished content refers to the earlier version', async () => {
   await publish('back.yaml', 1, 2, 3);
   const { page, wrong } = await visit(at, path('back.yaml'));
   const older = page.getByLabel(/^Older: /);
@@ -84,14 +84,14 @@ releasing('of two earlier versions, each can be published again', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the next version may stand on another page', async () => {
+test('the next version can be on another history page', async () => {
   await publish('long.yaml', ...Array.from({ length: 33 }, (_, at) => at + 1));
   const { page, wrong } = await visit(at, `${path('long.yaml')}?page=2`);
   for (const size of [3, 2, 1]) await compare(page, `size ${size}.`, `size: ${size}`);
   assert.deepEqual(wrong, []);
 });
 
-test('versions of a variant are told from those for everyone else', async () => {
+test('gray versions are distinguished from stable versions', async () => {
   const variant = (name, size) =>
     at.server.ask('POST', '/v3/console/cs/config/gray', {
       namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'mixed.yaml', type: 'yaml', content: `size: ${size}`, changeMessage: `${name} ${size}.`,
@@ -123,7 +123,7 @@ test('the only version is shown, and compared with nothing', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('an open page follows what others publish', async () => {
+test('an open page updates when other users publish', async () => {
   await publish('followed.yaml', 1, 2);
   const { page, wrong } = await visit(at, path('followed.yaml'));
   await page.getByLabel(/^Older: /).getByText('size: 1').waitFor();

@@ -6,7 +6,7 @@ import { looksRight } from './sight.mjs';
 
 const at = setUp();
 
-test('a limit is added beside a busy client, shows whom it concerns, and is removed', async () => {
+test('a limit is added for a busy client, shows the affected clients, and is removed', async () => {
   const { page, wrong } = await visit(at, 'clients/busiest');
   await page.getByRole('button', { name: 'Set limit…' }).first().click();
   const dialog = page.getByRole('dialog');

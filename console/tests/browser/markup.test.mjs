@@ -40,7 +40,7 @@ const answering = (path, data) =>
     await page.reload();
   };
 
-test('in configs', async () => {
+test('markup is escaped in configs', async () => {
   const config = { groupName: LONG_NAME, type: 'text' };
   const about = { appName: MARKUP, desc: `${MARKUP}${LONG}`.slice(0, 128), configTags: `${MARKUP.slice(0, 60)},${LONG.slice(0, 60)}`, changeMessage: ALL };
   await at.server.publish(LONG_NAME, 'before', config);
@@ -59,7 +59,7 @@ test('in configs', async () => {
   await isShown('configs/deleted', ['gone.txt', LONG_NAME]);
 });
 
-test('in namespaces', async () => {
+test('markup is escaped in namespaces', async () => {
   // Nacos forbids some characters here.
   const name = `${MARKUP.replace(/&.*/, '{{7}}')} ${LONG}`;
   const about = ALL.slice(0, 250);
@@ -71,7 +71,7 @@ test('in namespaces', async () => {
   await isShown('configs?namespaceId=odd', ['only-there']);
 });
 
-test('in services, instances and machines', async () => {
+test('markup is escaped in services, instances and machines', async () => {
   const name = `${MARKUP.replaceAll('/', '%')}${LONG}`;
   await at.server.register(name, '10.0.0.1', { metadata: JSON.stringify({ [MARKUP]: MARKUP, zone: `${LONG}配置` }) });
   await at.server.register(name, 'a'.repeat(100));
@@ -91,7 +91,7 @@ test('in services, instances and machines', async () => {
   await isShown('services', [name], answering('rnacos/services', { totalCount: 1, pageItems: [down] }));
 });
 
-test('in users, roles, tokens, the audit and refusals', async () => {
+test('markup is escaped in users, roles, tokens, the audit log and denied requests', async () => {
   const user = `${MARKUP}${LONG}`;
   await at.server.ask('POST', '/v3/auth/user', { username: user, password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { username: user, role: user });
@@ -110,7 +110,7 @@ test('in users, roles, tokens, the audit and refusals', async () => {
   await isShown('access/refused', [MARKUP]);
 });
 
-test('in clients over gRPC', async () => {
+test('markup is escaped in gRPC clients', async () => {
   const client = { id: ALL, clientIp: '10.0.0.1', version: ALL, appName: ALL, namespace: LONG, remote: '10.0.0.1:80', labels: [['env', MARKUP]], registeredMs: Date.now(), heardMs: Date.now() };
   const process = { ip: client.clientIp, application: ALL, sdk: ALL, count: 1, begunMs: Date.now(), connections: [{ node: 1, client }] };
   await isShown('clients', [ALL], answering('rnacos/clients/processes', { silent: [], totalCount: 1, processes: [process] }));

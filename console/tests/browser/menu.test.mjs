@@ -9,7 +9,7 @@ const at = setUp();
 const menu = page => page.getByRole('navigation', { name: 'Main' });
 const entries = page => menu(page).getByRole('listitem').filter({ visible: true }).allInnerTexts();
 
-test('how to connect an application is told until one has connected', async () => {
+test('connection instructions are shown until an application connects', async () => {
   await at.server.publish('shop.yaml', 'size: 1');
   const { page, wrong } = await visit(at, '');
   const help = page.getByRole('heading', { name: 'Connect your first application' });
@@ -28,7 +28,7 @@ test('how to connect an application is told until one has connected', async () =
   assert.deepEqual(wrong, []);
 });
 
-test('an administrator has nine entries, and further pages as tabs', async () => {
+test('an administrator sees nine menu entries, with other pages as tabs', async () => {
   const { page, wrong } = await visit(at, '');
   assert.deepEqual(await entries(page), ['Overview', 'Configs', 'Services', 'Proposals', 'AI', 'Activity', 'Namespaces', 'Access', 'Administration']);
   const tabs = { Services: ['Services', 'Machines', 'Clients'], Access: ['Users', 'Roles', 'API tokens'], Administration: ['Cluster', 'Backups', 'Webhooks', 'Migration'] };
@@ -83,7 +83,7 @@ const OLD = [
   ['settings', 'Settings'],
 ];
 
-test('old addresses lead to the right page, with their parameters', async () => {
+test('old URLs redirect with their parameters', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'test', namespaceName: 'test' });
   await at.server.publish('shop.yaml', 'size: 2');
   await at.server.register('cart', '10.0.0.1');
@@ -103,7 +103,7 @@ test('old addresses lead to the right page, with their parameters', async () => 
   assert.deepEqual(wrong, []);
 });
 
-test('an outage stands above the advice on logins, and a lost service names what its last instance was', async () => {
+test('an outage ranks above authentication advice, and a lost service shows its last instance', async () => {
   const { page, wrong } = await visit(at, 'settings');
   // A real loss takes half a minute and a client over gRPC.
   const config = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'pool.yaml' };

@@ -15,7 +15,7 @@ async function registry(context) {
   return other;
 }
 
-test('everything of another registry is previewed, then imported', async context => {
+test('all data of a source registry is previewed, then imported', async context => {
   const other = await registry(context);
   await other.publish('shop.yaml', 'size: 1');
   await other.publish('cart.yaml', 'size: 2');
@@ -66,7 +66,7 @@ test('everything of another registry is previewed, then imported', async context
   assert.deepEqual(wrong, []);
 });
 
-test('another registry is followed, and the page names who still uses it', async context => {
+test('a source registry is synced, and its remaining clients are listed', async context => {
   const other = await registry(context);
   await other.publish('followed.yaml', 'size: 3');
   // It needs no beats during the test.
@@ -112,7 +112,7 @@ test('another registry is followed, and the page names who still uses it', async
   assert.deepEqual(wrong, []);
 });
 
-test('what following has found wrong is named, and finishing asks again', async () => {
+test('sync problems are listed, and finishing requires confirmation', async () => {
   const { page, wrong } = await visit(at, 'migration/import');
   const removing = { waiting: 0, unconfirmed: 0 };
   const difference = { service: 'service prod/DEFAULT_GROUP/order', kind: 'difference', who: '10.0.0.7:80:DEFAULT is served only by the remote registry' };

@@ -17,7 +17,7 @@ async function looksGood(page, name) {
   await fits(page, name);
 }
 
-test('a namespace is made, changed and deleted', async () => {
+test('a namespace is created, edited and deleted', async () => {
   const { page, wrong } = await visit(at, 'namespaces');
   const dialog = page.getByRole('dialog');
   const known = async () => {
@@ -65,7 +65,7 @@ test('a new namespace begins with the configs of another', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('all settings of a namespace are made on a phone, and a reader sees them without buttons', async () => {
+test('namespace settings are editable on a phone, and read-only for a reader', async () => {
   await make('prod', 'Production');
   await at.server.publish('shop.yaml', 'a: 1', { namespaceId: 'prod' });
   await at.server.addUser('writer', 'prod:*:*');
@@ -108,7 +108,7 @@ test('all settings of a namespace are made on a phone, and a reader sees them wi
   assert.deepEqual([...wrong, ...reader.wrong], []);
 });
 
-test('the only administrator is told the way out of a rule, and takes it', async () => {
+test('a sole administrator can follow the instructions to lift an approval rule', async () => {
   await make('locked', 'Locked');
   await at.server.guard('locked', [{ groupName: '', dataId: '', approvals: 1 }]);
   const { page, wrong } = await visit(at, 'namespaces/id/locked', { viewport: { width: 1440, height: 900 } });

@@ -65,7 +65,7 @@ test('a phone has everything: log-out, theme, language, cluster, and namespaces 
   assert.deepEqual(wrong, []);
 });
 
-test('only services with problems, the worst first', async () => {
+test('services are filtered by problems and sorted by severity', async () => {
   const healthy = { sound: [true, true], half: [true, false], dead: [false, false] };
   for (const [name, both] of Object.entries(healthy)) for (const [number, is] of both.entries()) await at.server.register(name, `10.9.0.${number + 1}`, { healthy: is });
   const { page, wrong } = await visit(at, 'services');
@@ -75,7 +75,7 @@ test('only services with problems, the worst first', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the page says why an instance fails, which service has died, and which cluster it is, when the server does', async () => {
+test('failure reasons, lost services and the cluster identity are shown if the server reports them', async () => {
   await at.server.register('ledger', '10.9.0.3');
   const { page, wrong } = await visit(at, 'settings');
   const atMs = Date.now() - 41_000;

@@ -13,7 +13,7 @@ const open = async page => {
 
 const option = (page, name) => page.getByRole('option', { name });
 
-test('results come while somebody types, and Enter opens the best one', async () => {
+test('results update while typing, and Enter opens the best match', async () => {
   for (const name of ['gateway-main.yaml', 'gateway.yaml']) await at.server.publish(name, `url: http://${name}`, { type: 'yaml' });
   await at.server.register('gateway', '10.20.0.19');
   const { page, wrong } = await visit(at, '');
@@ -58,7 +58,7 @@ releasing('a config is rolled back from anywhere, and that is undone', async () 
   assert.deepEqual(wrong, []);
 });
 
-test('a machine is taken out for half an hour, and put back', async () => {
+test('a machine is taken offline for 30 minutes and brought online', async () => {
   for (const ip of ['10.20.0.19', '10.20.0.20']) await at.server.register('pay', ip);
   const enabled = async () => {
     const { hosts } = JSON.parse((await at.server.call('GET', '/nacos/v1/ns/instance/list', { serviceName: 'pay' })).text);
@@ -116,7 +116,7 @@ test('a search for passwords shows none, and offers to change the own one', asyn
   assert.deepEqual(wrong, []);
 });
 
-test('who may only read configs gets no actions, and no lists of services', async () => {
+test('a config reader gets no actions or service lists', async () => {
   await at.server.publish('closed.yaml', 'a: 1');
   await at.server.publish('closed.yaml', 'a: 2');
   const { page, wrong } = await visit(at, 'settings');

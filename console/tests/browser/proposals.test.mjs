@@ -5,7 +5,7 @@ import { PASSWORD, approveAndPublish, configPage, confirm, fits, go, goOn, isAcc
 
 const at = setUp();
 
-test('a proposal has what somebody else has published while it was written', async () => {
+test('a proposal includes concurrently published changes', async () => {
   const publish = (content, desc) => at.server.publish('rates.yaml', content, { type: 'yaml', desc });
   await publish('a: 1\nb: 1\nc: 1', 'old');
   const { page, wrong } = await visit(at, configPage('rates.yaml'));
@@ -41,7 +41,7 @@ test('a proposal has what somebody else has published while it was written', asy
   assert.deepEqual(wrong, []);
 });
 
-test('where a rule asks for it, a colleague approves a change before it is published', async () => {
+test('an approval rule requires approval by another user before publishing', async () => {
   await at.server.publish('guarded.yaml', 'size: 1', { type: 'yaml' });
   await at.server.ask('POST', '/v3/auth/user', { username: 'mei', password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { role: 'writers', username: 'mei' });
@@ -143,7 +143,7 @@ test('an approver decides on the revision that was shown, although the author re
   assert.deepEqual(wrong, []);
 });
 
-test('a proposal shows the rule of a variant, attributes, hidden characters and the rules that it drops', async () => {
+test('a proposal shows the gray rule, attributes, hidden characters and removed rules', async () => {
   const name = { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'shown.txt', type: 'text' };
   await at.server.publish(name.dataId, 'a', { type: 'text', desc: 'old' });
   const propose = await author('omar');
@@ -170,7 +170,7 @@ const PUBLIC_RULES = [...GUARDED, { groupName: '', dataId: 'again.yaml', approva
 
 const guarded = (dataId, more) => ({ namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId, type: 'yaml', ...more });
 
-test('a reader proposes, learns of the rejection, proposes again, and the published change has its way back', async () => {
+test('a reader proposes again after a rejection, and the published change can be reverted', async () => {
   await at.server.addUser('lena', 'public:*:*', 'r');
   await at.server.publish('again.yaml', 'name: a\nhost: b\npool: 1', { type: 'yaml', configTags: 'red' });
   await at.server.guard('public', PUBLIC_RULES);
@@ -230,7 +230,7 @@ test('a reader proposes, learns of the rejection, proposes again, and the publis
   assert.deepEqual([...wrong, ...lena.wrong], []);
 });
 
-test('a new variant is compared with the config, whose open page shows it once it is published', async () => {
+test('a new gray version is compared with the stable version and appears on the open page once published', async () => {
   await at.server.publish('trial.yaml', 'retries: 3', { type: 'yaml' });
   const id = await proposer(at.server.token)({ reason: 'on one client', changes: [guarded('trial.yaml', { content: 'retries: 5', grayName: 'beta', grayType: 'beta', grayRuleExp: '10.0.0.8' })] });
   const config = await visit(at, configPage('trial.yaml'));
@@ -248,7 +248,7 @@ test('a new variant is compared with the config, whose open page shows it once i
   assert.deepEqual([...wrong, ...config.wrong], []);
 });
 
-test('a time is told with its day and zone, and publishing before it says so', async () => {
+test('a scheduled time shows its date and time zone, and publishing early shows a warning', async () => {
   const atMs = Date.now() + 14 * 86_400_000;
   const id = await proposer(at.server.token)({ reason: 'later', atMs, changes: [guarded('later.yaml', { content: 'a: 1' })] });
   const { page, wrong } = await visit(at, `proposals/${id}`, { timezoneId: 'Asia/Shanghai' });
@@ -261,7 +261,7 @@ test('a time is told with its day and zone, and publishing before it says so', a
   assert.deepEqual(wrong, []);
 });
 
-test('a rule that was set meanwhile brings its buttons, and only the role brings the emergency', async () => {
+test('a newly added rule updates the buttons, and emergency publishing requires the role', async () => {
   await at.server.addUser('kim');
   await at.server.addUser('noor');
   await at.server.allowEmergencies('noor');
@@ -352,7 +352,7 @@ test('a published proposal of a prompt is compared with the version before', asy
   assert.deepEqual(wrong, []);
 });
 
-test('a label that moves is shown with its difference, and the server is named when it publishes at the given time', async () => {
+test('a moved label shows its diff, and a scheduled publish is attributed to the server', async () => {
   const name = { namespaceId: 'public', promptKey: 'farewell' };
   await at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.0"}' });
   const move = more => at.server.ask('PUT', '/v3/console/ai/prompt/labels', { ...name, labels: '{"stable":"1.0.1"}', ...more });
@@ -371,7 +371,7 @@ test('a label that moves is shown with its difference, and the server is named w
   assert.deepEqual(wrong, []);
 });
 
-test('a proposal that lowers a rule has the emergency, and says when the rules are as proposed', async () => {
+test('a proposal that weakens a rule offers emergency publishing and reports when the rules already match', async () => {
   const namespaceId = 'lowered';
   await at.server.ask('POST', '/v3/console/core/namespace', { customNamespaceId: namespaceId, namespaceName: namespaceId });
   await at.server.guard(namespaceId, [{ ...GUARDED[0], approvals: 5 }]);
@@ -393,7 +393,7 @@ test('a proposal that lowers a rule has the emergency, and says when the rules a
   assert.deepEqual(wrong, []);
 });
 
-test('in Chinese, a proposal tells a syntax error and a tag in natural words, and its link can be seen', async () => {
+test('a proposal shows syntax errors and tags in Chinese, with a visible link', async () => {
   const change = guarded('chinese.yaml', { content: 'a: [', grayName: 'tag_canary', grayType: 'tag', grayRuleExp: 'canary' });
   await at.server.publish('chinese.yaml', 'a: 1', { type: 'yaml' });
   await at.server.ask('POST', '/v3/console/cs/config/gray', { ...change, content: 'a: 2', grayPriority: 1 });

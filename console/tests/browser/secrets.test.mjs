@@ -16,7 +16,7 @@ const isCovered = async (page, what = 'the text') => {
   assert.doesNotMatch(await page.content(), /hush/, what);
 };
 
-releasing('an editor covers passwords until they are shown, and saves the real ones', async () => {
+releasing('the editor masks passwords until revealed, and saves the real values', async () => {
   await at.server.publish('edited.yaml', TEXT, { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('edited.yaml'));
   await isCovered(page);
@@ -38,7 +38,7 @@ releasing('an editor covers passwords until they are shown, and saves the real o
   assert.deepEqual(wrong, []);
 });
 
-test('a difference marks each covered value that has changed, and shows none', async () => {
+test('a diff marks changed masked values without revealing them', async () => {
   const json = (one, other) => `{"a":{"password":"hush-${one}"},"b":{"password":"hush-${other}"}}`;
   const cases = [
     ['one line', TEXT, TEXT.replace('hush-one', 'hush-two'), 1],
@@ -71,7 +71,7 @@ test('a difference marks each covered value that has changed, and shows none', a
   }
 });
 
-test('on a phone, editing in a difference uncovers only the typed value, and changes only what is typed', async () => {
+test('editing a diff on a phone reveals and changes only the edited value', async () => {
   await at.server.publish('phone.yaml', 'password: hush-one', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('phone.yaml'), PHONE);
   await isCovered(page);
@@ -146,7 +146,7 @@ test('logging out removes the drafts of all tabs, after a warning; an expired se
   assert.deepEqual(wrong, []);
 });
 
-test('typing uncovers the value at the cursor alone, and discarding covers all again', async () => {
+test('typing reveals only the value at the cursor, and discarding masks it again', async () => {
   await at.server.publish('typed.yaml', 'token: hush-one\npassword: hush-two', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('typed.yaml'));
   const shown = () => page.getByLabel('Content of typed.yaml').locator('.cm-line').allInnerTexts().then(all => all.map(one => one.trim()));

@@ -13,7 +13,7 @@ const instances = async serviceName => {
   return Object.fromEntries(found.pageItems.map(one => [one.ip, one]));
 };
 
-test('a service is made, set up and deleted', async () => {
+test('a service is created, configured and deleted', async () => {
   const { page, wrong } = await visit(at, 'services');
   const dialog = page.getByRole('dialog');
   await page.getByRole('button', { name: 'New service…' }).click();
@@ -52,7 +52,7 @@ test('a service is made, set up and deleted', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('instances get weights and metadata, and are taken out one by one or together', async () => {
+test('instances get weights and metadata, and are taken offline individually or in bulk', async () => {
   for (const ip of ['10.1.0.1', '10.1.0.2', '10.1.0.3']) await at.server.register('pay', ip, { metadata: 'zone=a' });
   const { page, wrong } = await visit(at, 'service/public/DEFAULT_GROUP/pay');
   const dialog = page.getByRole('dialog');
@@ -102,7 +102,7 @@ test('instances get weights and metadata, and are taken out one by one or togeth
   assert.deepEqual(wrong, []);
 });
 
-test('a machine is taken out of all its services and put back', async () => {
+test('a machine is taken offline in all its services and brought online', async () => {
   for (const [service, ip] of [['cart', '10.0.0.1'], ['cart', '10.0.0.2'], ['stock', '10.0.0.1']]) await at.server.register(service, ip);
   const { page, wrong } = await visit(at, 'machines?address=10.0.0.1');
   await page.getByRole('button', { name: 'Take 2 offline…' }).click();

@@ -12,7 +12,7 @@ const enter = async (page, password = PASSWORD) => {
   await again(page).getByRole('button', { name: 'Log in' }).click();
 };
 
-test('the session ends: the page stays, and a write goes on after the login', async () => {
+test('an expired session keeps the page, and a write resumes after login', async () => {
   const { page, context, wrong } = await visit(at, 'namespaces');
   await page.getByRole('button', { name: 'New namespace' }).click();
   const dialog = page.getByRole('dialog', { name: 'New namespace' });
@@ -34,7 +34,7 @@ test('the session ends: the page stays, and a write goes on after the login', as
   assert.deepEqual(wrong, []);
 });
 
-test('another user who logs in does not go on with the work of the first one', async () => {
+test('logging in as another user does not resume the previous work', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'ann', password: PASSWORD });
   const { page, context, wrong } = await visit(at, 'namespaces');
   await page.getByRole('button', { name: 'New namespace' }).click();
@@ -48,7 +48,7 @@ test('another user who logs in does not go on with the work of the first one', a
   assert.deepEqual(wrong, []);
 });
 
-test('who logs out sees the login page, and nothing else', async () => {
+test('only the login page is shown after logout', async () => {
   const { page, wrong } = await openPage(at.browser, at.server.address);
   await page.goto(`${at.server.address}/nacos/#/settings`);
   await login(page);

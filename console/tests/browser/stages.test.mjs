@@ -19,7 +19,7 @@ const make = (customNamespaceId, namespaceName) => at.server.ask('POST', '/v3/ad
 let made;
 const stages = () => (made ??= Promise.all([make('dev', 'Dev'), make('test', 'Test'), make('prod', 'Production')]));
 
-releasing('a text goes to production by its keys, and those that may differ stay', async () => {
+releasing('promotion by key preserves environment-specific values', async () => {
   await stages();
   for (const [place, text] of [['dev', TEST], ['test', TEST], ['prod', PROD]]) await put(place, 'one', 'shop.yaml', text);
   for (const place of ['dev', 'test', 'prod']) await put(place, 'one', 'same.yaml', 'a: 1');
@@ -53,7 +53,7 @@ releasing('a text goes to production by its keys, and those that may differ stay
   assert.deepEqual(wrong, []);
 });
 
-releasing('ticked configs are one release, with the keys that a colleague has chosen', async () => {
+releasing('selected configs are promoted in one release, with the keys chosen by another user', async () => {
   await stages();
   await put('test', 'many', 'grown.yaml', `${TEST}new: 1\n`, { desc: 'of the test' });
   await put('prod', 'many', 'grown.yaml', PROD, { desc: 'of production' });
@@ -94,7 +94,7 @@ test('a key that may differ only in the source keeps its value in the target', a
   assert.deepEqual(wrong, []);
 });
 
-test('a config that differs and is missing counts under both, and the choice stands in the address', async () => {
+test('a config can count as both different and missing, and the filter is stored in the URL', async () => {
   await stages();
   await put('test', 'both', 'both.yaml', TEST);
   await put('prod', 'both', 'both.yaml', PROD);
@@ -119,7 +119,7 @@ test('a config that differs and is missing counts under both, and the choice sta
   assert.deepEqual(wrong, []);
 });
 
-test('the keys that a browser has from before are offered once', async () => {
+test('keys previously saved in the browser are offered once', async () => {
   await stages();
   const { page, wrong } = await visit(at, 'configs/stages?stages=dev,test');
   const { cluster } = await at.server.ask('GET', '/v3/console/rnacos/session');
@@ -181,7 +181,7 @@ test('two choices in quick succession are both kept', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('the address of a comparison leads here, and all its pages are published at once', async () => {
+test('a comparison URL redirects here, and all result pages are published together', async () => {
   await Promise.all([make('full', 'full'), make('empty', 'empty')]);
   for (let number = 10; number < 65; number += 1) await put('full', 'long', `long-${number}`, `limit: ${number}`);
   const { page, wrong } = await visit(at, 'namespaces/compare?from=full&to=empty');

@@ -6,7 +6,7 @@ import { PROGRAM, setUp, shoot, visit } from './server.mjs';
 
 const at = setUp();
 
-test('a backup is taken away, with users or without', async () => {
+test('a backup is downloaded with or without users', async () => {
   await at.server.publish('kept.txt', 'of the backup');
   const { page, wrong } = await visit(at, 'backups');
   await page.getByText('Node 1 has no scheduled backups').waitFor();

@@ -6,7 +6,7 @@ import { looksRight } from './sight.mjs';
 
 const at = setUp();
 
-test('an address that is never contacted is refused when it is saved, and rows of the audit log name the webhook', async () => {
+test('a blocked webhook URL is rejected on save, and audit entries name the webhook', async () => {
   await at.server.ask('POST', '/v3/admin/core/namespace', { customNamespaceId: 'shop', namespaceName: 'The shop' });
   const { page, wrong } = await visit(at, 'webhooks', { viewport: { width: 1024, height: 700 } });
   await page.getByRole('button', { name: 'New webhook' }).click();

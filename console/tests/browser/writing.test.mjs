@@ -8,7 +8,7 @@ const at = setUp();
 
 const LONG = `url: jdbc:mysql://db-prod-4.internal:3306/gateway?useSSL=true&serverTimezone=Asia/Shanghai&characterEncoding=utf8&${'x'.repeat(200)}`;
 
-test('both halves of a difference are in sight: in the review, the history and a merge', async () => {
+test('both sides of a diff are visible in the review, the history and a merge', async () => {
   for (const size of [1, 2]) await at.server.publish('long.yaml', `${LONG}\npool: ${size}`, { type: 'yaml' });
   for (const width of [1440, 1024]) {
     const { page, context, wrong } = await visit(at, configPage('long.yaml'), { viewport: { width, height: 900 } });
@@ -34,7 +34,7 @@ test('both halves of a difference are in sight: in the review, the history and a
   }
 });
 
-test('on a narrow screen, the page scrolls to what the button below the text has caused', async () => {
+test('a narrow page scrolls to the result of the button below the editor', async () => {
   const lines = first => [first, ...Array.from({ length: 40 }, (_, line) => `key${line}: 1`)].join('\n');
   await at.server.publish('tall.yaml', lines('a: 1'), { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('tall.yaml'), { viewport: { width: 400, height: 500 } });
@@ -50,7 +50,7 @@ test('on a narrow screen, the page scrolls to what the button below the text has
   assert.deepEqual(wrong, []);
 });
 
-test('Ctrl+Enter shows the difference before it publishes, and asks when the text has a mistake', async () => {
+test('Ctrl+Enter shows the diff before publishing, and asks for confirmation on a syntax error', async () => {
   await at.server.publish('keys.yaml', 'a: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('keys.yaml'));
   await typeAtEnd(page, 'keys.yaml', '\nb: 2');
@@ -79,7 +79,7 @@ test('Ctrl+Enter shows the difference before it publishes, and asks when the tex
   assert.deepEqual(wrong, []);
 });
 
-test('where the syntax check refuses, no button offers to publish a mistake', async () => {
+test('an enforced syntax check offers no way to publish invalid content', async () => {
   await at.server.ask('PUT', '/v3/console/rnacos/syntax', { namespaceId: 'public', mode: 'off', patterns: JSON.stringify([{ dataId: 'strict.*', mode: 'refuse' }]) });
   for (const [name, type] of [['strict.yaml', 'yaml'], ['strict.properties', 'properties']]) await at.server.publish(name, 'pool: 1', { type });
   const { page, wrong } = await visit(at, configPage('strict.yaml'));
@@ -112,7 +112,7 @@ test('a reason alone is no change, also for Ctrl+Enter', async () => {
   assert.deepEqual(wrong, []);
 });
 
-test('a syntax check that begins to refuse while somebody writes is told in the dialog and beside the text', async () => {
+test('a syntax check enforced during editing is reported in the dialog and beside the editor', async () => {
   await at.server.publish('later.yaml', 'pool: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('later.yaml'));
   await typeAtEnd(page, 'later.yaml', '\npool: 2');
@@ -127,7 +127,7 @@ test('a syntax check that begins to refuse while somebody writes is told in the 
   assert.deepEqual(wrong, []);
 });
 
-releasing('an undo after the publish of somebody else shows that text, and leads to the history', async () => {
+releasing('an undo after a concurrent publish shows that version and links to the history', async () => {
   await at.server.publish('overtaken.txt', 'first');
   const { page, wrong } = await visit(at, configPage('overtaken.txt'));
   await typeAtEnd(page, 'overtaken.txt', ' and mine');
@@ -146,7 +146,7 @@ releasing('an undo after the publish of somebody else shows that text, and leads
 });
 
 for (const level of ['3', '2']) {
-  test(`at feature level ${level}, a release has no id, and is taken back by its earlier text`, async t => {
+  test(`at feature level ${level}, a release has no ID and is reverted by publishing the previous content`, async t => {
     const server = await makeNode(at.folder, { RNACOS_INIT_ADMIN_PASSWORD: PASSWORD, RNACOS_FEATURE_LEVEL_MAX: level });
     t.after(() => server.end('SIGKILL'));
     await server.start();
@@ -166,7 +166,7 @@ for (const level of ['3', '2']) {
   });
 }
 
-test('Tab passes the editor until something is typed, and then indents', async () => {
+test('Tab skips the editor until the user types, and then indents', async () => {
   await at.server.publish('tab.yaml', 'a: 1', { type: 'yaml' });
   const { page, wrong } = await visit(at, configPage('tab.yaml'));
   const editor = page.getByLabel('Content of tab.yaml');
@@ -200,7 +200,7 @@ releasing('description and reason are part of the draft', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('what was published is taken back, and stays as a draft', async () => {
+releasing('a reverted change is kept as a draft', async () => {
   await at.server.publish('undo.txt', 'first', { type: 'text', appName: 'shop', desc: 'about', configTags: 'red' });
   const { page, wrong } = await visit(at, configPage('undo.txt'));
   await typeAtEnd(page, 'undo.txt', ' and second');
@@ -214,7 +214,7 @@ releasing('what was published is taken back, and stays as a draft', async () => 
   assert.deepEqual(wrong, []);
 });
 
-test('who may only read gets no editor', async () => {
+test('a read-only user gets no editor', async () => {
   await at.server.ask('POST', '/v3/auth/user', { username: 'eve', password: PASSWORD });
   await at.server.ask('POST', '/v3/auth/role', { username: 'eve', role: 'lookers' });
   await at.server.ask('POST', '/v3/auth/permission', { role: 'lookers', resource: 'public:*:*', action: 'r' });
@@ -233,7 +233,7 @@ test('who may only read gets no editor', async () => {
   assert.deepEqual(wrong, []);
 });
 
-releasing('a link to a deleted or never made config says so', async () => {
+releasing('a link to a deleted or nonexistent config shows a notice', async () => {
   await at.server.publish('gone.txt', 'text');
   await at.server.ask('DELETE', '/v3/admin/cs/config', { namespaceId: 'public', groupName: 'DEFAULT_GROUP', dataId: 'gone.txt' });
   const { page, wrong } = await visit(at, configPage('gone.txt'));
@@ -278,7 +278,7 @@ test('a syntax error does not move the button, and a click arrives although the 
   assert.deepEqual(wrong, []);
 });
 
-test('a release takes only the keyboard, and a second tab resolves its conflict with it', async () => {
+test('publishing and resolving a conflict in a second tab need only the keyboard', async () => {
   await at.server.publish('keys.yaml', 'size: 1', { type: 'yaml' });
   const { page, context, wrong } = await visit(at, 'settings');
   const tab = await context.newPage();

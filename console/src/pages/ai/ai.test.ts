@@ -20,7 +20,7 @@ test('the next version follows the greatest', () => {
   expect([[], ['1.9.0', '1.10.0'], ['2.0.0-rc.1', '1.0.0']].map(nextAfter)).toEqual(['1.0.0', '1.10.1', '2.0.0']);
 });
 
-test('parameters follow references and nesting, and a schema that contains itself ends', () => {
+test('parameters resolve references, nesting and recursive schemas', () => {
   const stop = { type: 'object', required: ['city'], properties: { city: { type: 'string' } } };
   const properties = { stops: { type: 'array', items: { $ref: '#/$defs/Stop' } }, unit: { anyOf: [{ type: 'string', enum: ['C', 'F'] }, { type: 'null' }], default: null } };
   expect(parametersOf({ $defs: { Stop: stop }, properties, required: ['stops'] })).toMatchObject([
@@ -31,7 +31,7 @@ test('parameters follow references and nesting, and a schema that contains itsel
   expect(parametersOf({ properties: { next: { $ref: '#' } } })).toHaveLength(4);
 });
 
-test('a variable keeps what is published for it, and goes with its last place in the template', () => {
+test('a variable keeps its published settings until it is removed from the template', () => {
   const [language, text, unused] = ['language', 'text', 'unused'].map(name => ({ name, defaultValue: '', description: `the ${name}` }));
   const published = { template: '{{language}} {{text}}', variables: [language!, text!, unused!] };
   const variables = variablesOf('{{text}} {{语气}} {{size}}', published, new Map([['size', { defaultValue: '3' }]]));
@@ -65,7 +65,7 @@ test('two skills differ in their files, not in their folder or their version', a
   ]);
 });
 
-test('what is no skill is refused with the reason', async () => {
+test('an invalid skill is rejected with a reason', async () => {
   await expect(unzip(new Blob(['plain text that is long enough for the end of a zip file']))).rejects.toThrow('not a valid zip file');
   await expect(unzip(zipOf({ large: Buffer.alloc(51 << 20) }))).rejects.toThrow('50 MiB');
   await expect(unzip(zipOf({ 'README.md': 'x' })).then(skillIn)).rejects.toThrow('does not contain SKILL.md');

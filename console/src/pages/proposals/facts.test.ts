@@ -8,7 +8,7 @@ const version = (version: string, state: 'draft' | 'online' = 'online', md5 = ve
 const LIVE: Resource = { description: '', isDisabled: false, isPublic: false, owner: '', tags: [], labels: { latest: '2', stable: '1' }, versions: [version('1'), version('2')], contents: [] };
 const told = (before?: Resource, after?: Resource) => [changedFacts(t, before, after).map(one => `${one.name}: ${one.live} > ${one.proposed}`), comparedVersions(before, after).map(pair => pair.join(' > '))];
 
-test('a label that moves shows what its programs get instead', () => {
+test('a moved label shows the version that its clients will get', () => {
   expect(told(LIVE, { ...LIVE, labels: { latest: '2', stable: '2' } })).toEqual([['Label “stable”: 1 > 2'], ['1 > 2']]);
   expect(told(LIVE, { ...LIVE, labels: { latest: '2' } })).toEqual([['Label “stable”: 1 > '], []]);
 });
@@ -18,7 +18,7 @@ test('a new version hides nothing else that changes', () => {
   expect(told(LIVE, after)).toEqual([['Latest version: 2 > 3', 'Version 3:  > online', 'Disabled: no > yes'], ['2 > 3']]);
 });
 
-test('drafts, new entries and deletions have a difference', () => {
+test('drafts, new entries and deletions have a diff', () => {
   const drafted = (md5: string): Resource => ({ ...LIVE, versions: [...LIVE.versions, version('3', 'draft', md5)] });
   expect(comparedVersions(LIVE, drafted('a'))).toEqual([['2', '3']]);
   expect(told(drafted('a'), drafted('b'))).toEqual([[], ['3 > 3']]);
