@@ -11,6 +11,7 @@ use std::sync::atomic::Ordering::Relaxed;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use storage::RandomSeedHashBuilder;
 use tokio::time::Instant;
 
 use super::instance_kind_mismatch_error;
@@ -67,7 +68,7 @@ pub struct NamingClient {
     has_deregistered: AtomicBool,
     /// Whether the client was asked to move to another node.
     is_moving: AtomicBool,
-    subscriptions: Mutex<HashMap<ServiceKey, Subscription>>,
+    subscriptions: Mutex<HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>>,
     /// Subscriptions for which the client has no permission. Never locked together with `subscriptions`.
     withheld: Mutex<HashMap<ServiceKey, Filter>>,
 }
@@ -436,7 +437,7 @@ impl NamingClient {
     }
 
     /// A poisoned lock is ignored: no code can panic while it is held.
-    fn subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Subscription>> {
+    fn subscriptions(&self) -> MutexGuard<'_, HashMap<ServiceKey, Subscription, RandomSeedHashBuilder>> {
         self.subscriptions.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }

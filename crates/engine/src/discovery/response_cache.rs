@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use proto::nacos::naming as wire;
+use storage::RandomSeedHashBuilder;
 
 use super::oversized_services::OversizedServices;
 use crate::capacity::Capacity;
@@ -90,22 +91,29 @@ pub(super) struct ResponseCache {
 
 /// One map per registry bucket, so that no step visits or copies the responses of all services.
 #[derive(Debug)]
-struct CacheBuckets(Vec<HashMap<ServiceKey, ServiceResponses>>);
+struct CacheBuckets(Vec<HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder>>);
 
 impl Default for CacheBuckets {
     fn default() -> CacheBuckets {
-        CacheBuckets(std::iter::repeat_with(HashMap::new).take(BUCKET_COUNT).collect())
+        CacheBuckets(
+            std::iter::repeat_with(HashMap::default)
+                .take(BUCKET_COUNT)
+                .collect(),
+        )
     }
 }
 
 impl CacheBuckets {
-    fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, ServiceResponses> {
+    fn bucket(&mut self, number: usize) -> &mut HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder> {
         // Cannot panic: there is one map for each bucket.
         &mut self.0[number % BUCKET_COUNT]
     }
 
     /// The map of the bucket that contains a service.
-    fn bucket_for_service(&mut self, service: &ServiceKey) -> &mut HashMap<ServiceKey, ServiceResponses> {
+    fn bucket_for_service(
+        &mut self,
+        service: &ServiceKey,
+    ) -> &mut HashMap<ServiceKey, ServiceResponses, RandomSeedHashBuilder> {
         self.bucket(bucket_index(service))
     }
 

@@ -3,6 +3,7 @@
 //! The HTTP/2 library writes and flushes after each DATA frame of more than 256 bytes. A response would take two system
 //! calls and two TCP segments, the second only for its trailers, and a batch of pushes would take one each.
 
+use std::cell::Cell;
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -15,8 +16,11 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 const DIRECT_WRITE_BYTES: usize = 16 << 10;
 /// Maximum size of the buffer. It bounds the memory for a client that has stopped reading.
 const BUFFER_BYTES_MAX: usize = 32 << 10;
-/// Spare capacity of the buffer, so that appending the trailers of a response does not reallocate it.
-const TRAILER_BYTES: usize = 64;
+
+thread_local! {
+    /// An empty buffer for the next connection that this thread polls. Reusing it avoids an allocation for each write.
+    static SPARE_BUFFER: Cell<BytesMut> = Cell::default();
+}
 
 /// A stream that ignores flushes, and buffers small writes until [`CorkedStream::poll_send`] or shutdown.
 ///
@@ -62,7 +66,10 @@ impl<S: AsyncWrite + Unpin> BufferedStream<S> {
         while !self.buffer.is_empty() {
             match ready!(Pin::new(&mut self.stream).poll_write(cx, &self.buffer))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written if written == self.buffer.len() => self.buffer = BytesMut::new(),
+                written if written == self.buffer.len() => {
+                    self.buffer.clear();
+                    SPARE_BUFFER.set(std::mem::take(&mut self.buffer));
+                }
                 written => self.buffer.advance(written),
             }
         }
@@ -100,7 +107,7 @@ impl<S: AsyncWrite + Unpin> AsyncWrite for CorkedStream<S> {
             ready!(inner.poll_drain(cx))?;
         }
         if inner.buffer.is_empty() {
-            inner.buffer = BytesMut::with_capacity(length + TRAILER_BYTES);
+            inner.buffer = SPARE_BUFFER.take();
         }
         for slice in slices {
             inner.buffer.extend_from_slice(slice);

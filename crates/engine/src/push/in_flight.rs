@@ -25,6 +25,11 @@ impl<K: Unpin> InFlightPushes<K> {
         self.0.push((subject, Box::pin(push)));
     }
 
+    /// Number of pushes in flight.
+    pub fn count(&self) -> usize {
+        self.0.len()
+    }
+
     /// Polls all pushes until at least one completes. Returns the key of each completed push, and whether the
     /// client has acknowledged it. Never completes if there are no pushes.
     ///
@@ -41,6 +46,10 @@ impl<K: Unpin> InFlightPushes<K> {
                         ended.push((subject, taken));
                     }
                 }
+            }
+            if self.0.is_empty() {
+                // Most clients are idle for a long time after a push.
+                self.0 = Vec::new();
             }
             if ended.is_empty() {
                 Poll::Pending

@@ -576,3 +576,30 @@ async fn pushes_are_batched_only_during_a_subscription_storm() {
     tokio::time::sleep(2 * MILLISECOND).await;
     assert_eq!(pusher.take(), [[5]]);
 }
+
+#[tokio::test(start_paused = true)]
+async fn large_batch_is_delivered_in_small_parts_during_a_storm() {
+    let node = TestNode::new().await;
+    let key = |number: usize| ServiceKey::new(&NamespaceId::default(), "g", &number.to_string());
+    let fleet = node.client("fleet");
+    let (subscriber, pusher) = node.connect_served_client("subscriber");
+    pusher.set_ack_delay(Some(10 * MILLISECOND));
+    for number in 0..2_000 {
+        fleet.subscribe(&key(number), Filter::default()).unwrap();
+    }
+    for number in 0..30 {
+        subscriber
+            .subscribe_deferred(&key(number), &Filter::default())
+            .unwrap();
+    }
+    let mut in_flight_max = 0;
+    for number in 2_000..2_500 {
+        fleet.subscribe(&key(number), Filter::default()).unwrap();
+        tokio::time::sleep(MILLISECOND).await;
+        in_flight_max = in_flight_max.max(pusher.with_log(|log| log.in_flight.len()));
+    }
+    assert_eq!(
+        (pusher.take().len(), in_flight_max),
+        (30, STORM_UNACKNOWLEDGED_MAX)
+    );
+}
