@@ -122,13 +122,8 @@ impl Server {
         };
         let services = start::wiring::build_services(&foundation, company);
         let gateway = serve_grpc(&services, &foundation, listener, server, &network);
-        let is_repair_due = ports
-            .serve_probes_during(start::wiring::start_service_tasks(
-                &services,
-                &foundation,
-                committed,
-            ))
-            .await?;
+        let starting = start::wiring::start_service_tasks(&services, &foundation, committed);
+        let is_repair_due = ports.serve_probes_during(starting).await?;
         let (http_address, grpc_address) = (ports.http_address, ports.grpc_address);
         tasks::local_commands::store_address(&settings, &ports).await;
         ports.serve(&services, &clients);

@@ -348,16 +348,7 @@ impl OpenContext {
         self.mark_file.write_both_slots(mark)?;
         let cluster_id = self.restore_format_file()?;
         let paths = &self.data_dir.paths;
-        let is_moved = |it: &RecoveryFinding| {
-            matches!(
-                it,
-                RecoveryFinding::StateMoved { .. } | RecoveryFinding::LogMoved { .. }
-            )
-        };
-        database::dispose_of_orphans(
-            paths,
-            self.reason.is_none() && !self.findings.iter().any(is_moved),
-        )?;
+        database::dispose_of_orphans(paths, self.can_delete_orphans())?;
         let recovered = self.recovered_state(&log, &tables, hard_state, &memberships);
         let first = Arc::new(AtomicU64::new(log.base.base.id.index.0 + 1));
         let writer = LogWriter {
@@ -396,6 +387,17 @@ impl OpenContext {
             snapshots: self.snapshots,
             findings: self.findings,
         })
+    }
+
+    /// Returns whether recovery found no reason to keep orphaned files.
+    fn can_delete_orphans(&self) -> bool {
+        let is_moved = |it: &RecoveryFinding| {
+            matches!(
+                it,
+                RecoveryFinding::StateMoved { .. } | RecoveryFinding::LogMoved { .. }
+            )
+        };
+        self.reason.is_none() && !self.findings.iter().any(is_moved)
     }
 
     /// The initial state for the Raft core.

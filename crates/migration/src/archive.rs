@@ -25,12 +25,6 @@ const NO_CONFIGS_LISTED_SUFFIX: &str = "it lists no configs";
 /// The file has another format or is corrupt.
 pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCallback<'_>) -> Result<()> {
     let file = File::open(path).map_err(SourceError::io_error_mapper(path))?;
-    let no_config = |name: &str| {
-        SkippedItem::skip_event(
-            format!("file {name}"),
-            "the file is not listed as a config in the archive's metadata",
-        )
-    };
     let mut archive = match Archive::open(Box::new(file)) {
         Ok(archive) => archive,
         // An export that matched no configs is not an error.
@@ -87,6 +81,17 @@ pub fn read_archive(path: &Path, namespace: &str, decrypts: bool, each: ItemCall
         each(found)?;
     }
     let (unlisted, missing) = archive.unlisted_and_missing_files();
+    report_metadata_mismatches(unlisted, missing, each)
+}
+
+/// Reports the files that the metadata does not list, and the listed files that are missing.
+fn report_metadata_mismatches(unlisted: &[String], missing: &[String], each: ItemCallback<'_>) -> Result<()> {
+    let no_config = |name: &str| {
+        SkippedItem::skip_event(
+            format!("file {name}"),
+            "the file is not listed as a config in the archive's metadata",
+        )
+    };
     unlisted.iter().try_for_each(|name| each(no_config(name)))?;
     let lost = |name| {
         SkippedItem::failure_event(

@@ -32,11 +32,18 @@ pub(crate) async fn bootstrap_or_join(
 ) -> anyhow::Result<(DataDir, Listener)> {
     let dir = settings.storage.dir.clone();
     let mut directory = run_blocking(move || DataDir::open(dir)).await??;
-    let plan = formation::plan_cluster_init(&directory, &settings.cluster)?;
+    let cluster = &settings.cluster;
+    let plan = formation::plan_cluster_init(&directory, cluster)?;
     formation::check_platform(plan)?;
     if plan != ClusterInitPlan::Open {
         formation::warn_if_ipv6_unreachable(settings).await;
     }
+    let joining_node = |incarnation, is_resumed, member_address| formation::JoiningNode {
+        incarnation,
+        is_resumed,
+        member_address,
+        feature_level,
+    };
     match plan {
         ClusterInitPlan::Open => {}
         ClusterInitPlan::Bootstrap {
@@ -51,53 +58,30 @@ pub(crate) async fn bootstrap_or_join(
                 );
                 grpc = listen_before_bootstrap(settings, token, grpc, feature_level).await?;
             }
-            formation::bootstrap_cluster(
-                &mut directory,
-                &settings.cluster,
-                incarnation,
-                cluster_id,
-                is_resumed,
-            )?;
+            formation::bootstrap_cluster(&mut directory, cluster, incarnation, cluster_id, is_resumed)?;
         }
         ClusterInitPlan::Join {
             incarnation,
             is_resumed,
         } => {
-            let joining = formation::JoiningNode {
-                incarnation,
-                is_resumed,
-                member_address: None,
-                feature_level,
-            };
-            formation::join(&mut directory, &settings.cluster, token, joining, startup).await?;
+            let joining = joining_node(incarnation, is_resumed, None);
+            formation::join(&mut directory, cluster, token, joining, startup).await?;
         }
         ClusterInitPlan::Discover {
             incarnation,
             is_resumed,
         } => {
-            let anteroom = BootstrapListener::open(&settings.cluster, token, grpc, feature_level);
+            let anteroom = BootstrapListener::open(cluster, token, grpc, feature_level);
             let gathered =
-                bootstrap::decide_bootstrap(&settings.cluster, token, &anteroom.peers, !is_resumed, startup)
-                    .await;
+                bootstrap::decide_bootstrap(cluster, token, &anteroom.peers, !is_resumed, startup).await;
             grpc = anteroom.close().await?;
-            let cluster = &settings.cluster;
             match gathered? {
                 BootstrapDecision::Founder => {
-                    formation::bootstrap_cluster(
-                        &mut directory,
-                        cluster,
-                        incarnation,
-                        formation::new_cluster_id(),
-                        false,
-                    )?;
+                    let cluster_id = formation::new_cluster_id();
+                    formation::bootstrap_cluster(&mut directory, cluster, incarnation, cluster_id, false)?;
                 }
                 BootstrapDecision::Member(address) => {
-                    let joining = formation::JoiningNode {
-                        incarnation,
-                        is_resumed,
-                        member_address: Some(address),
-                        feature_level,
-                    };
+                    let joining = joining_node(incarnation, is_resumed, Some(address));
                     formation::join(&mut directory, cluster, token, joining, startup).await?;
                 }
             }

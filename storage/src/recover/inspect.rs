@@ -127,19 +127,7 @@ impl fmt::Display for Inspection {
             )?,
             None => writeln!(f, "data directory: the FORMAT file is missing or corrupt")?,
         }
-        match &self.slots {
-            CheckpointSlots::Missing => writeln!(
-                f,
-                "log checkpoint (mark): missing; the record of votes and acknowledgements is lost"
-            )?,
-            CheckpointSlots::Lost => {
-                writeln!(
-                    f,
-                    "log checkpoint (mark): both copies unreadable; the record of votes and acknowledgements is lost"
-                )?;
-            }
-            CheckpointSlots::Read { mark, one_bad, .. } => fmt_checkpoint(f, mark, *one_bad)?,
-        }
+        fmt_checkpoint_slots(f, &self.slots)?;
         let members: Vec<String> = self
             .members
             .iter()
@@ -188,6 +176,22 @@ impl fmt::Display for Inspection {
             writeln!(f, "quarantine: {log}")?;
         }
         Ok(())
+    }
+}
+
+fn fmt_checkpoint_slots(f: &mut fmt::Formatter<'_>, slots: &CheckpointSlots) -> fmt::Result {
+    match slots {
+        CheckpointSlots::Missing => writeln!(
+            f,
+            "log checkpoint (mark): missing; the record of votes and acknowledgements is lost"
+        ),
+        CheckpointSlots::Lost => {
+            writeln!(
+                f,
+                "log checkpoint (mark): both copies unreadable; the record of votes and acknowledgements is lost"
+            )
+        }
+        CheckpointSlots::Read { mark, one_bad, .. } => fmt_checkpoint(f, mark, *one_bad),
     }
 }
 

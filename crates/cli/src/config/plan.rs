@@ -386,16 +386,8 @@ async fn execute_plan(
         allowed.map_err(|reason| Failure::Failed(format!("nothing was changed: {reason}")))?;
         counts.push_str("; the namespace does not exist yet");
     }
-    let rejected = if all > 0 {
-        plan.rejected_changes(&mut context, namespace, how).await?
-    } else {
-        Vec::new()
-    };
-    if !rejected.is_empty() {
-        return Err(Failure::Failed(format!(
-            "nothing was changed:\n{}",
-            rejected.join("\n")
-        )));
+    if all > 0 {
+        ensure_none_rejected(&plan.rejected_changes(&mut context, namespace, how).await?)?;
     }
     if plan.batch_count() > 1 {
         counts.push_str(&format!(
@@ -439,6 +431,17 @@ async fn execute_plan(
         return Ok(done(&context, &ReleaseResult::default()));
     }
     Err(failed_writes_error(&failed, all))
+}
+
+/// Fails with the reasons if the server would reject any change.
+fn ensure_none_rejected(rejected: &[String]) -> Result<(), Failure> {
+    if !rejected.is_empty() {
+        return Err(Failure::Failed(format!(
+            "nothing was changed:\n{}",
+            rejected.join("\n")
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the error for a plan of `all` writes. `failed` has one line for each write that failed.

@@ -106,6 +106,26 @@ impl Peer {
         let takes = self.origin.is_some() && !self.is_fetching && self.in_flight < BATCHES_IN_FLIGHT_MAX;
         takes && self.sent < registry.newest_revision()
     }
+
+    /// Restarts replication from the revision that the peer reports, if it refers to this boot of this node.
+    fn reset_progress(&mut self, local_origin: Origin, known_revision: Option<(Origin, Revision)>) {
+        let known = known_revision
+            .filter(|(of, _)| *of == local_origin)
+            .map(|(_, known)| known);
+        self.confirmed = known.unwrap_or_default();
+        self.sent = self.confirmed;
+        self.in_flight = 0;
+    }
+
+    /// Records an acknowledgement up to `known`. If `resume` is true, replication resumes from there.
+    fn record_ack(&mut self, known: Revision, resume: bool) {
+        self.in_flight = self.in_flight.saturating_sub(1);
+        self.confirmed = self.confirmed.max(known);
+        if resume {
+            self.sent = known;
+            self.is_fetching = false;
+        }
+    }
 }
 
 /// State of the protocol on this node.
@@ -314,12 +334,7 @@ impl Distro {
             } if origin.node == from => {
                 peer.origin = Some(origin);
                 peer.incomplete = incomplete;
-                let known = known_revision
-                    .filter(|(of, _)| *of == self.local_origin)
-                    .map(|(_, known)| known);
-                peer.confirmed = known.unwrap_or_default();
-                peer.sent = peer.confirmed;
-                peer.in_flight = 0;
+                peer.reset_progress(self.local_origin, known_revision);
                 self.absent.remove(&origin);
                 self.send_digests(now_ms, registry, from, false);
             }
@@ -331,12 +346,7 @@ impl Distro {
                 known,
                 resume,
             } if origin == self.local_origin => {
-                peer.in_flight = peer.in_flight.saturating_sub(1);
-                peer.confirmed = peer.confirmed.max(known);
-                if resume {
-                    peer.sent = known;
-                    peer.is_fetching = false;
-                }
+                peer.record_ack(known, resume);
                 self.discard_acknowledged_removals(registry);
             }
             Message::Verify {

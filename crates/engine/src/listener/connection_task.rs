@@ -235,37 +235,10 @@ impl ConnectionTask {
             }
             Err(exchange) if self.reserved => self.reject_on_reserved_connection(exchange.1),
             Err(exchange) if self.is_missing_tls && !self.is_peer => {
-                reject_with_status(exchange.1, TLS_REQUIRED);
-                if !self.draining {
-                    self.server
-                        .metrics
-                        .rejected_plaintext
-                        .fetch_add(1, Ordering::Relaxed);
-                }
-                let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
-                self.server.log_connection_failure(
-                    self.connection.remote,
-                    "gRPC connection was rejected",
-                    &reason,
-                );
-                self.drain(DISCONNECT_GRACE_PERIOD);
+                self.reject_plaintext(exchange.1);
             }
             Err(exchange) if self.connection.is_missing_certificate() && !self.is_peer => {
-                reject_with_status(exchange.1, CERTIFICATE_REQUIRED);
-                if !self.draining {
-                    self.server
-                        .metrics
-                        .rejected_without_certificate
-                        .fetch_add(1, Ordering::Relaxed);
-                }
-                let reason =
-                    "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
-                self.server.log_connection_failure(
-                    self.connection.remote,
-                    "gRPC connection was rejected",
-                    &reason,
-                );
-                self.drain(DISCONNECT_GRACE_PERIOD);
+                self.reject_without_certificate(exchange.1);
             }
             Err(exchange) => {
                 let handler = match &self.handler {
@@ -283,6 +256,36 @@ impl ConnectionTask {
                 }
             }
         }
+    }
+
+    /// Rejects a client request without the required TLS, and drains the connection.
+    fn reject_plaintext(&mut self, respond: SendResponse<Bytes>) {
+        reject_with_status(respond, TLS_REQUIRED);
+        if !self.draining {
+            self.server
+                .metrics
+                .rejected_plaintext
+                .fetch_add(1, Ordering::Relaxed);
+        }
+        let reason = "clients must use TLS (RNACOS_GRPC_TLS_REQUIRED)";
+        self.server
+            .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
+        self.drain(DISCONNECT_GRACE_PERIOD);
+    }
+
+    /// Rejects a client request without a valid client certificate, and drains the connection.
+    fn reject_without_certificate(&mut self, respond: SendResponse<Bytes>) {
+        reject_with_status(respond, CERTIFICATE_REQUIRED);
+        if !self.draining {
+            self.server
+                .metrics
+                .rejected_without_certificate
+                .fetch_add(1, Ordering::Relaxed);
+        }
+        let reason = "the client has no valid certificate signed by a CA in RNACOS_TLS_CLIENT_CA_FILE";
+        self.server
+            .log_connection_failure(self.connection.remote, "gRPC connection was rejected", &reason);
+        self.drain(DISCONNECT_GRACE_PERIOD);
     }
 
     /// Rejects a client request on a connection that is reserved for peers.

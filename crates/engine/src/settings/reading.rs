@@ -117,18 +117,10 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
     }
     let cores = || std::thread::available_parallelism().map_or(2, std::num::NonZero::get);
     let host = read_listen_host(sources);
-    let default = if http_port == 0 {
-        None
-    } else {
-        http_port.checked_add(CONSOLE_PORT_OFFSET)
-    };
-    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || {
-        default.unwrap_or(0)
-    });
-    let console_host = sources.read_or_default("RNACOS_CONSOLE_HOST", value::parse_ip_address, || host);
+    let console = read_console_address(sources, host, http_port);
     Network {
         host,
-        console: (console_port != 0).then(|| SocketAddr::new(console_host, console_port)),
+        console,
         console_is_wanted: sources.is_set("RNACOS_HTTP_CONSOLE_PORT"),
         http_port,
         grpc_port,
@@ -160,6 +152,20 @@ fn read_network_settings(sources: &mut Sources, memory_bytes: usize) -> Network 
         http_tls_required,
         tls_client_authorities: authorities.map(PathBuf::from),
     }
+}
+
+/// Reads the listen address of the console; `None` if its port is 0.
+fn read_console_address(sources: &mut Sources, host: IpAddr, http_port: u16) -> Option<SocketAddr> {
+    let default = if http_port == 0 {
+        None
+    } else {
+        http_port.checked_add(CONSOLE_PORT_OFFSET)
+    };
+    let console_port = sources.read_or_default("RNACOS_HTTP_CONSOLE_PORT", value::parse_port, || {
+        default.unwrap_or(0)
+    });
+    let console_host = sources.read_or_default("RNACOS_CONSOLE_HOST", value::parse_ip_address, || host);
+    (console_port != 0).then(|| SocketAddr::new(console_host, console_port))
 }
 
 /// The address to listen on. The default is all interfaces: IPv6 if the node address is an IPv6 address, else IPv4.
