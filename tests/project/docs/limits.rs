@@ -27,7 +27,7 @@ const HTTP_LIMITS_TEMPLATE: &str = "\
 | pause within a body | {src/http/server/limits BODY_IDLE_TIMEOUT} | 408, closed |
 | idle connection | {src/http/server/limits KEEP_ALIVE} | closed |
 | connections | `RNACOS_HTTP_CONNECTIONS_MAX`, and [a 10% reserve](../operations/overload.md#connections) | 503, closed |
-| [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive MEMORY_BUDGET_BYTES} together | wait, then 503 |
+| [expensive reads](../operations/overload.md#expensive-reads) | {src/service/clients/expensive_reads MEMORY_BUDGET_BYTES} together | wait, then 503 |
 | parameters | {src/http/form PARAMETERS_MAX} | 400 |
 | page of a config's history; of `/v2/ns/service/list` | {src/http/config/history PAGE_SIZE_MAX}; {src/http/naming/v2 PAGE_SIZE_MAX} entries | truncated, as in Nacos |
 | subscribers of a service in a list | {src/service/naming/subscribers RESPONSE_BYTES_MAX} for each node, about 30,000 | 400 |
@@ -41,7 +41,7 @@ const GRPC_LIMITS_TEMPLATE: &str = "\
 |---|---|---|
 | connections | [memory budget](../operations/capacity.md#memory-budgets) or `RNACOS_GRPC_CONNECTIONS_MAX`, [a 10% reserve](../operations/overload.md#connections), and {crates/engine/src/listener peer_reserve} of other nodes | closed |
 | concurrent requests of a connection | {crates/engine/src/listener streams_max} | stream rejected |
-| concurrent requests of all connections | {src/service/clients/pressure REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
+| concurrent requests of all connections | {src/service/clients/load_monitor REQUESTS_MAX} | error 503, not executed; [some requests are exempt](../operations/overload.md#exempt-requests) |
 | [throttled](../operations/overload.md#throttling) requests of a connection | {src/service/clients/admission QUEUED_PER_CONNECTION_MAX} | error 503, not executed |
 | request or response | {proto/src/grpc MESSAGE_BYTES_MAX}, uncompressed | gRPC status 8 |
 | message on a client's stream | {proto/src/grpc MESSAGE_BYTES_MAX}, complete within {src/grpc/body BODY_TIMEOUT} | closed |

@@ -13,7 +13,7 @@ const METHODS_MAX: usize = 40;
 /// fields.
 const PLAIN_DATA_STRUCTS: &[&str] = &[
     "src/service/cluster/members.rs: MemberState",
-    "src/service/config/request.rs: NewConfig",
+    "src/service/config/request.rs: PublishRequest",
     "src/service/follow.rs: SyncStatus",
     "src/service/follow/report.rs: SyncReport",
     "src/service/naming/metrics.rs: NamingMetrics",
