@@ -582,7 +582,7 @@ async fn large_batch_is_delivered_in_small_parts_during_a_storm() {
     let node = TestNode::new().await;
     let key = |number: usize| ServiceKey::new(&NamespaceId::default(), "g", &number.to_string());
     let fleet = node.client("fleet");
-    let (subscriber, pusher) = node.connect_served_client("subscriber");
+    let (subscriber, pusher) = node.connect_with_push_loop("subscriber");
     pusher.set_ack_delay(Some(10 * MILLISECOND));
     for number in 0..2_000 {
         fleet.subscribe(&key(number), Filter::default()).unwrap();
