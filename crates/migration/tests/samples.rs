@@ -279,7 +279,7 @@ fn wrong_file_format_is_reported() {
 
 #[cfg(feature = "sqlite")]
 mod sqlite {
-    use super::{SourceEvent, read, samples};
+    use super::{SourceEvent, read_sample, unpack_samples};
     use migration::item::Item;
     use migration::r_nacos::read_file;
     use rusqlite::Connection;
@@ -287,13 +287,13 @@ mod sqlite {
     fn is_skipped(found: &[SourceEvent], what: &str) -> bool {
         found
             .iter()
-            .any(|one| matches!(one, SourceEvent::Left(left) if left.what == what))
+            .any(|one| matches!(one, SourceEvent::Skipped(left) if left.what == what))
     }
 
     #[test]
     fn import_never_widens_permissions() {
-        let (dir, _) = samples();
-        let found = read(dir.path(), "rnacos-sqlite.db", "");
+        let (dir, _) = unpack_samples();
+        let found = read_sample(dir.path(), "rnacos-sqlite.db", "");
         let roles = found.iter().filter_map(|one| match one {
             SourceEvent::Item(Item::Role(role)) => Some(format!("{} of {}", role.role, role.user)),
             _ => None,
@@ -307,15 +307,15 @@ mod sqlite {
 
     #[test]
     fn incomplete_file_is_reported() {
-        let (dir, _) = samples();
+        let (dir, _) = unpack_samples();
         let path = dir.path().join("rnacos-sqlite.db");
         let database = Connection::open(&path).expect("a database");
         database.execute("DELETE FROM tb_user", ()).expect("a table");
-        let found = read(dir.path(), "rnacos-sqlite.db", "");
+        let found = read_sample(dir.path(), "rnacos-sqlite.db", "");
         assert!(
             found
                 .iter()
-                .any(|one| matches!(one, SourceEvent::Left(left) if left.is_failure))
+                .any(|one| matches!(one, SourceEvent::Skipped(left) if left.is_failure))
         );
         database.execute("DROP TABLE tb_user", ()).expect("a table");
         let read = read_file(&path, &mut |_| Ok(()));

@@ -79,7 +79,7 @@ impl Database {
         let database = Database {
             process,
             port,
-            _folder: dir,
+            _dir: dir,
         };
         let ask = || {
             let mut client = Command::new(&client);
