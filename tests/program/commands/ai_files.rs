@@ -186,7 +186,10 @@ fn server_json_round_trips_through_mcp_registry() {
             r#""remotes": {"type": "sse", "url": "http://a/"}"#,
             "line 2: remotes must be a JSON array",
         ),
-        (r#""remote": [], "packages": []"#, "line 2: unknown field remote"),
+        (
+            r#""remote": [], "packages": []"#,
+            "line 2: unknown field `remote`",
+        ),
         (
             r#""remotes": [{"type": "sse", "url": "a.example/sse"}]"#,
             "line 2: invalid URL",
