@@ -81,7 +81,7 @@ export function Machines() {
           {found => (
             <>
               <table>
-                <Columns names={[t('Service'), t('Address'), t('Status'), [t('Available instances'), 'n no-phone'], [new Set(found.map(one => one.ip)).size > 1 ? t('Remaining without these machines') : t('Remaining without this machine'), 'n no-phone']]} />
+                <Columns names={[t('Service'), t('Address'), t('Status'), [t('Available instances'), 'n no-phone'], [new Set(found.map(one => one.ip)).size > 1 ? t('Remaining without these machines') : t('Remaining without this machine'), 'n no-phone wraps']]} />
                 <tbody>
                   {found.map(one => (
                     <tr key={idOf(one, one)}>
