@@ -45,10 +45,10 @@ pub enum Input {
         /// The data that was read.
         result: LoadResult,
     },
-    /// The snapshot requested by [`crate::SnapshotWork::Create`] is complete and synced on this node's disk. `None` if
+    /// The snapshot requested by [`crate::SnapshotTask::Create`] is complete and synced on this node's disk. `None` if
     /// it could not be created; the Raft core requests it again when needed.
     SnapshotCreated(Option<SnapshotMeta>),
-    /// The state machine has loaded the snapshot of [`crate::SnapshotWork::Install`].
+    /// The state machine has loaded the snapshot of [`crate::SnapshotTask::Install`].
     Installed(SnapshotMeta),
     /// The complete snapshot file does not match its metadata and was discarded. This must precede the
     /// [`Input::Persisted`] for the last chunk, and the reply to that chunk must not be sent.

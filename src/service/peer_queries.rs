@@ -128,7 +128,7 @@ pub(super) enum PeerQuery {
     Member {},
     /// The client-facing addresses of the members. Returns a list.
     ClientAddresses {},
-    /// The load history of the node. Returns a list of [`Point`](super::cluster::load_history::Point)s.
+    /// The load history of the node. Returns a list of [`Point`](super::cluster::load_history::LoadSample)s.
     Trends {
         /// If true, the last day, otherwise the last hour.
         day: bool,

@@ -1,7 +1,7 @@
 //! File names in the data directory, its lock and FORMAT file, and quarantining of files in `aside/`.
 //!
 //! User data is never deleted. Unusable files are moved to the quarantine directory `aside/` and reported in a
-//! [`crate::Finding`].
+//! [`crate::RecoveryFinding`].
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read, Write};

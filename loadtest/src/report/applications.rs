@@ -1,4 +1,4 @@
-//! Measures the application workload of [`crate::company`].
+//! Measures the application workload of [`crate::app_simulation`].
 
 use super::results::{Sample, SectionResults, Server};
 use super::servers::{Servers, Topology};

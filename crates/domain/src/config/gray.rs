@@ -72,7 +72,7 @@ pub struct GrayRule {
     /// Version of the expression language.
     pub version: Box<str>,
     /// For `beta`: addresses, separated by commas. For `tag`: the tag. For `label`: pairs `name=value`, separated by
-    /// commas, all of which must match. For `tagv2`: see [`label_terms`].
+    /// commas, all of which must match. For `tagv2`: see [`label_expression`].
     pub expression: Box<str>,
     /// If several gray versions match, the one with the highest priority is used. Ties are broken by name.
     pub priority: i32,
