@@ -621,7 +621,10 @@ mod tests {
 
     #[test]
     fn documented_commands_parse() {
-        for arguments in loadtest::doc_commands::documented_commands("loadtest", &[]) {
+        let in_table = [
+            "fanout", "push", "storm", "spread", "fill", "company", "capacity", "idle", "tools",
+        ];
+        for arguments in loadtest::doc_commands::documented_commands("loadtest", &in_table) {
             let parsed =
                 Arguments::try_parse_from(std::iter::once("loadtest".to_owned()).chain(arguments.clone()));
             assert!(parsed.is_ok(), "{arguments:?}: {}", parsed.unwrap_err());
